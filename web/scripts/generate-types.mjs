@@ -1,0 +1,52 @@
+// Read the OpenAPI schema from standard input and write TypeScript types to the given file.
+import { writeFileSync } from "node:fs";
+import { json } from "node:stream/consumers";
+import openapiTS, { astToString } from "openapi-typescript";
+
+const PREFIX = "#/components/schemas/";
+const HEADER = "// Generated from the OpenAPI schema by `make web-types`. Do not edit.\n\n";
+
+const schema = await json(process.stdin);
+const models = schema.components.schemas;
+const operations = Object.values(schema.paths).flatMap(Object.values);
+const bodies = operations.map((operation) => operation.requestBody);
+const inRequests = findModels(bodies);
+const inResponses = findModels(operations.map((operation) => operation.responses));
+
+// A field with a default is optional in a request but present in a response, so a model that occurs in both gets a
+// second type, `NameInput`. Workflow requests are the exception: the API omits their defaults.
+const shared = [...inRequests].filter((name) => inResponses.has(name));
+for (const name of shared) models[`${name}Input`] = structuredClone(models[name]);
+const inputs = [...inRequests].map((name) => models[shared.includes(name) ? `${name}Input` : name]);
+for (const reference of findReferences([bodies, inputs])) {
+  if (shared.includes(reference.$ref.slice(PREFIX.length))) reference.$ref += "Input";
+}
+for (const name of inResponses) {
+  if (models[name].properties && !name.endsWith("Request"))
+    models[name].required = Object.keys(models[name].properties);
+}
+
+// Every operation has the same error type; listing it once instead of once per status halves the file.
+for (const operation of operations) {
+  const responses = Object.entries(operation.responses);
+  const problem = responses.find(([, response]) => response.content?.["application/problem+json"]);
+  if (!problem) continue;
+  const others = responses.filter(([, response]) => !response.content?.["application/problem+json"]);
+  operation.responses = { ...Object.fromEntries(others), default: { content: problem[1].content } };
+}
+
+const types = astToString(await openapiTS(schema, { defaultNonNullable: false }));
+writeFileSync(process.argv[2] ?? "src/api/schema.d.ts", HEADER + types);
+
+function findModels(node, found = new Set()) {
+  for (const reference of findReferences(node)) {
+    const name = reference.$ref.slice(PREFIX.length);
+    if (!found.has(name)) findModels(models[name], found.add(name));
+  }
+  return found;
+}
+
+function findReferences(node) {
+  if (node === null || typeof node !== "object") return [];
+  return typeof node.$ref === "string" ? [node] : Object.values(node).flatMap(findReferences);
+}

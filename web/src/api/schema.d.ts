@@ -1,0 +1,11597 @@
+// Generated from the OpenAPI schema by `make web-types`. Do not edit.
+
+export interface paths {
+    "/api/health": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Check node health
+         * @description Check the store and Temporal. No token is required.
+         */
+        get: operations["getHealth"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/metrics": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Get Prometheus metrics
+         * @description Return request, error, latency, byte and connection metrics per component and user-defined route.
+         */
+        get: operations["getMetrics"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/resource/capacity": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Get total capacity
+         * @description Return the total capacity of all active providers, in cores, GiB and devices.
+         */
+        get: operations["compatCapacity"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/resource/providers": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List providers
+         * @description Return all providers with their status and capacity.
+         */
+        get: operations["compatProviders"];
+        put?: never;
+        /**
+         * Register a provider
+         * @description Register a provider. Credentials in `config` are stored as secrets.
+         */
+        post: operations["compatAddProvider"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/application/apps": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List applications
+         * @description Return a summary of every application.
+         */
+        get: operations["compatApps"];
+        put?: never;
+        /**
+         * Create an application
+         * @description Create an application and start importing its repository.
+         */
+        post: operations["compatCreateApp"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/application/apps/{app}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Get an application
+         * @description Return an application's components, dependency graph and metrics.
+         */
+        get: operations["compatApp"];
+        put?: never;
+        post?: never;
+        /**
+         * Delete an application
+         * @description Start deleting an application and its volumes.
+         */
+        delete: operations["compatDeleteApp"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/application/apps/{app}/components": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List components
+         * @description Return an application's components.
+         */
+        get: operations["compatComponents"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/application/apps/{app}/analyze": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Analyze an application
+         * @description Analyze an application and wait up to five minutes for the result.
+         */
+        post: operations["compatAnalyze"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/application/apps/{app}/deploy-components": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Deploy components
+         * @description Start deploying components and their dependencies.
+         *
+         *     A component that the last analysis did not find is looked up in the latest commit before the request is rejected.
+         */
+        post: operations["compatDeployComponents"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/application/apps/{app}/logs": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Get logs
+         * @description Return the last `tail` log lines of each instance.
+         */
+        get: operations["compatLogs"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/peer/nodes": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List peers
+         * @description Return the other nodes that this node knows, with their providers.
+         */
+        get: operations["compatPeers"];
+        put?: never;
+        /**
+         * Add a peer
+         * @description Contact a node now, and again after every restart. This grants no trust.
+         */
+        post: operations["compatAddPeer"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/discovery/nodes": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List nodes that allow remote access
+         * @description Return this node and its peers, except those that are revoked or do not allow remote access.
+         */
+        get: operations["compatDiscoveredNodes"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/communication/endpoints": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List endpoints
+         * @description Return the gateway's endpoints with their health and load.
+         */
+        get: operations["compatListEndpoints"];
+        put?: never;
+        /**
+         * Add an external endpoint
+         * @description Add an external server to a component's load balancing.
+         *
+         *     The server must listen on the component's ports. It receives traffic until it is removed or the component is
+         *     stopped.
+         */
+        post: operations["compatAddEndpoint"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/communication/endpoints/{instance}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        /**
+         * Update an endpoint
+         * @description Set an endpoint's load-balancing weight.
+         */
+        put: operations["compatChangeEndpoint"];
+        post?: never;
+        /**
+         * Remove an external endpoint
+         * @description Drain an external endpoint, then delete it.
+         */
+        delete: operations["compatRemoveEndpoint"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/communication/routes": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List routes
+         * @description Return the routes created by deployments (`derived`) and those added by users.
+         */
+        get: operations["compatListRoutes"];
+        put?: never;
+        /**
+         * Add a route
+         * @description Add a route that sends a component's matching requests to weighted backends.
+         */
+        post: operations["compatAddRoute"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/communication/routes/{route_id}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        /**
+         * Replace a route
+         * @description Replace a user-defined route.
+         */
+        put: operations["compatChangeRoute"];
+        post?: never;
+        /**
+         * Remove a route
+         * @description Remove a user-defined route. Its requests go to the component again.
+         */
+        delete: operations["compatRemoveRoute"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/communication/domains": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List domains
+         * @description Return the domains with their state and certificate details.
+         */
+        get: operations["compatListDomains"];
+        put?: never;
+        /**
+         * Add a domain
+         * @description Serve a component under a domain.
+         *
+         *     Unless a certificate is uploaded, one is issued asynchronously; `state` reports the progress.
+         */
+        post: operations["compatAddDomain"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/communication/domains/{host}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        /**
+         * Update a domain
+         * @description Change a domain's target or certificate. An uploaded certificate is kept until it is replaced.
+         */
+        put: operations["compatChangeDomain"];
+        post?: never;
+        /**
+         * Remove a domain
+         * @description Stop serving a domain and delete its certificate.
+         */
+        delete: operations["compatRemoveDomain"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/node": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Get node information
+         * @description Return the node's identity, version and current time.
+         */
+        get: operations["getNode"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/apps": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List applications
+         * @description Return all applications with their recent traffic.
+         */
+        get: operations["listApps"];
+        put?: never;
+        /**
+         * Create an application
+         * @description Create an application from a Git repository and start its import.
+         */
+        post: operations["createApp"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/apps/{app}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Get an application
+         * @description Return an application's status, components, addresses and latest deployment.
+         */
+        get: operations["getApp"];
+        put?: never;
+        post?: never;
+        /**
+         * Delete an application
+         * @description Start deleting an application. With `keep_data=false`, delete its volumes too.
+         */
+        delete: operations["deleteApp"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/apps/{app}/components": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List components
+         * @description Return an application's components and their instances.
+         */
+        get: operations["listComponents"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/apps/{app}/import": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Import the latest commit
+         * @description Start fetching the repository, optionally with a different ref or credential.
+         */
+        post: operations["importApp"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/apps/{app}/analyze": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Analyze the imported commit
+         * @description Start detecting the components of the most recently imported commit. The body's variables are not stored.
+         */
+        post: operations["analyzeApp"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/apps/{app}/analysis": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Get the analysis
+         * @description Return the detected components and edges, with the evidence for each fact.
+         *
+         *     `variables_digest`, from the result of an analysis run, selects the variables of that run over the stored ones.
+         */
+        get: operations["getAnalysis"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/analyses": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Analyze a repository
+         * @description Detect a repository's components and return the analysis directly. Nothing is stored.
+         */
+        post: operations["analyzeRepository"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/apps/{app}/plan": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Plan a deployment
+         * @description Return the operations that a deployment would perform, without performing them.
+         */
+        post: operations["planApp"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/apps/{app}/deploy": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Deploy
+         * @description Start a deployment.
+         */
+        post: operations["deployApp"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/apps/{app}/stop": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Stop an application
+         * @description Start removing the application's instances. Volumes are kept.
+         */
+        post: operations["stopApp"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/apps/{app}/start": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Start a stopped application
+         * @description Start deploying the revision that ran last.
+         */
+        post: operations["startApp"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/apps/{app}/retry": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Retry the last deployment
+         * @description Repeat the last deployment request, optionally with different overrides. Healthy instances are kept.
+         */
+        post: operations["retryApp"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/apps/{app}/rollback": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Roll back to an earlier revision
+         * @description Start deploying an earlier revision, by default the last successful one.
+         */
+        post: operations["rollbackApp"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/apps/{app}/scale": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Scale components
+         * @description Start changing replica counts, on the current revision's commit.
+         */
+        post: operations["scaleApp"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/apps/{app}/restart": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Restart an application or component
+         * @description Start replacing the instances of the running revision, without a fetch or a build. Jobs do not run again.
+         */
+        post: operations["restartApp"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/apps/{app}/cancel": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Cancel the running deployment
+         * @description Cancel the change in progress and roll back its effects.
+         */
+        post: operations["cancelChange"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/apps/{app}/deployments": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List deployments
+         * @description Return an application's deployments, newest first, even after the application is deleted.
+         */
+        get: operations["listDeployments"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/deployments/{deployment_id}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Get a deployment
+         * @description Return a deployment's status, progress and failure.
+         */
+        get: operations["getDeployment"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/deployments/{deployment_id}/plan": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Get a deployment's plan
+         * @description Return the plan that a deployment executed.
+         */
+        get: operations["getDeploymentPlan"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/apps/{app}/instances": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List instances
+         * @description Return an application's instances.
+         */
+        get: operations["listInstances"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/apps/{app}/revisions": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List revisions
+         * @description Return an application's revisions, newest first.
+         */
+        get: operations["listRevisions"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/runs/{workflow_id}/{run_id}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Get a run's progress
+         * @description Return a run's current progress or final status.
+         */
+        get: operations["getRun"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/runs/{workflow_id}/{run_id}/events": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Follow a run
+         * @description Stream a run's progress as server-sent events.
+         *
+         *     `progress` events carry the progress; the final `done` event carries `{progress, result}`.
+         */
+        get: operations["followRun"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/apps/{app}/events": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List or follow events
+         * @description Return an application's events, even after it is deleted; with `follow`, stream them.
+         *
+         *     `after` or the `Last-Event-ID` header resumes after an event ID.
+         */
+        get: operations["listEvents"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/node/events": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List or follow node events
+         * @description Return the joins, failures, returns, departures and revocations of peers; with `follow`, stream them.
+         *
+         *     Nodes that share a database share this log; `data.node` names the one that observed an event.
+         */
+        get: operations["listNodeEvents"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/apps/{app}/logs": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Get or follow logs
+         * @description Return the last `tail` log lines of each instance; with `follow`, stream new lines too.
+         */
+        get: operations["getLogs"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/apps/{app}/components/{component}/build-log": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Get a build log
+         * @description Return the output of a component's current or last build.
+         */
+        get: operations["getBuildLog"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/apps/{app}/components/{component}/why": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Explain a placement
+         * @description Return a component's latest placement, with each provider's score or reason for rejection.
+         */
+        get: operations["getWhy"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/apps/{app}/components/{component}/exec": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Run a command in a component
+         * @description Run a command in one instance and return its output and exit code when it exits. Not idempotent.
+         *
+         *     A WebSocket on the same path streams input and output; see `iarnet/runtime/exec_protocol.py`.
+         */
+        post: operations["execute"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/apps/{app}/settings": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Get overrides
+         * @description Return an application's overrides. Secrets appear by name only.
+         */
+        get: operations["getSettings"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        /**
+         * Update overrides
+         * @description Merge overrides for the next deployment. Setting a key's value clears its secret, and vice versa.
+         */
+        patch: operations["patchSettings"];
+        trace?: never;
+    };
+    "/api/v1/apps/{app}/env": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List environment variables
+         * @description Return the variables that were set on an application and its components, without the values of secrets.
+         */
+        get: operations["listVariables"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        /**
+         * Set and remove environment variables
+         * @description Start applying variables to the running commit or, if nothing runs, store them for the next start.
+         *
+         *     A request that is refused changes nothing.
+         */
+        patch: operations["patchVariables"];
+        trace?: never;
+    };
+    "/api/v1/communication/endpoints": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List endpoints
+         * @description Return the gateway's endpoints with their health and load.
+         */
+        get: operations["listEndpoints"];
+        put?: never;
+        /**
+         * Add an external endpoint
+         * @description Add an external server to a component's load balancing.
+         *
+         *     The server must listen on the component's ports. It receives traffic until it is removed or the component is
+         *     stopped.
+         */
+        post: operations["addEndpoint"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/communication/endpoints/{instance}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        /**
+         * Update an endpoint
+         * @description Set an endpoint's load-balancing weight.
+         */
+        put: operations["changeEndpoint"];
+        post?: never;
+        /**
+         * Remove an external endpoint
+         * @description Drain an external endpoint, then delete it.
+         */
+        delete: operations["removeEndpoint"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/communication/routes": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List routes
+         * @description Return the routes created by deployments (`derived`) and those added by users.
+         */
+        get: operations["listRoutes"];
+        put?: never;
+        /**
+         * Add a route
+         * @description Add a route that sends a component's matching requests to weighted backends.
+         */
+        post: operations["addRoute"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/communication/routes/{route_id}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        /**
+         * Replace a route
+         * @description Replace a user-defined route.
+         */
+        put: operations["changeRoute"];
+        post?: never;
+        /**
+         * Remove a route
+         * @description Remove a user-defined route. Its requests go to the component again.
+         */
+        delete: operations["removeRoute"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/communication/domains": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List domains
+         * @description Return the domains with their state and certificate details.
+         */
+        get: operations["listDomains"];
+        put?: never;
+        /**
+         * Add a domain
+         * @description Serve a component under a domain.
+         *
+         *     Unless a certificate is uploaded, one is issued asynchronously; `state` reports the progress.
+         */
+        post: operations["addDomain"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/communication/domains/{host}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        /**
+         * Update a domain
+         * @description Change a domain's target or certificate. An uploaded certificate is kept until it is replaced.
+         */
+        put: operations["changeDomain"];
+        post?: never;
+        /**
+         * Remove a domain
+         * @description Stop serving a domain and delete its certificate.
+         */
+        delete: operations["removeDomain"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/registries": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List registry credentials
+         * @description Return each registry that has a credential, with its username.
+         */
+        get: operations["listRegistries"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/registries/{registry}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        /**
+         * Log in to a registry
+         * @description Store a credential for pulls, base images, pushes and pull secrets. It replaces the registry's previous one.
+         */
+        put: operations["putRegistry"];
+        post?: never;
+        /**
+         * Log out of a registry
+         * @description Delete a credential. The pull secrets of existing pods keep it until those are replaced.
+         */
+        delete: operations["deleteRegistry"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/authority": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Get the internal CA certificate
+         * @description Return the internal CA's certificate. The CA is created on first use.
+         */
+        get: operations["getAuthority"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/providers": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List providers
+         * @description Return all providers and registrations, and the providers that live peers advertise.
+         */
+        get: operations["listProviders"];
+        put?: never;
+        /**
+         * Add a provider
+         * @description Register a provider and connect to it. Credentials in `config` are stored as secrets.
+         */
+        post: operations["addProvider"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/providers/{provider_id}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Get a provider
+         * @description Return a provider's last known state.
+         */
+        get: operations["getProvider"];
+        put?: never;
+        post?: never;
+        /**
+         * Remove a provider
+         * @description Disconnect a provider and delete its registration and the credentials that were submitted with it.
+         */
+        delete: operations["removeProvider"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/providers/{provider_id}/test": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Test a provider
+         * @description Check a provider now and return its latency and missing permissions, or why it is unreachable.
+         */
+        post: operations["testProvider"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/capacity": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Get total capacity
+         * @description Return the total, used, available and reserved capacity of all active providers.
+         */
+        get: operations["getCapacity"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/reconciliation": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Plan a reconciliation
+         * @description Report drift and the actions that would repair it, without changing anything.
+         */
+        get: operations["planReconciliation"];
+        put?: never;
+        /**
+         * Reconcile providers
+         * @description Repair drift and report the outcome of each action.
+         */
+        post: operations["reconcile"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/secrets": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List secrets
+         * @description Return the names of all secrets, except those of secret variables and registries.
+         */
+        get: operations["listSecrets"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/secrets/{name}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        /**
+         * Store a secret
+         * @description Create or overwrite a secret, and list the applications that need a deployment to get the new value.
+         */
+        put: operations["putSecret"];
+        post?: never;
+        /**
+         * Delete a secret
+         * @description Delete a secret; with `force`, even if it is in use.
+         */
+        delete: operations["deleteSecret"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/volumes": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List volumes
+         * @description Return all volumes, or those of one application, including deleted applications.
+         */
+        get: operations["listVolumes"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/volumes/{app}/{component}/{volume}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        post?: never;
+        /**
+         * Delete a volume
+         * @description Delete an orphaned volume with its data. `provider` is required if several providers have the volume.
+         *
+         *     With `force`, also delete an idle volume. If the provider is unavailable, `force` deletes only the record, which
+         *     otherwise ties the component to that provider.
+         */
+        delete: operations["deleteVolume"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/replay": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Replay a run
+         * @description Replay a run's history against the current code and report any difference.
+         */
+        post: operations["replayRun"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/peers": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List peers
+         * @description Return the other nodes that this node knows, sorted by name.
+         */
+        get: operations["listPeers"];
+        put?: never;
+        /**
+         * Add a peer
+         * @description Contact a node now, and again after every restart. This grants no trust.
+         */
+        post: operations["addPeer"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/peers/{peer}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Get a peer
+         * @description Return a peer by its ID, name or address.
+         */
+        get: operations["getPeer"];
+        put?: never;
+        post?: never;
+        /**
+         * Forget a peer
+         * @description Forget the addresses that were added for a peer, and the peer itself unless it is running.
+         *
+         *     This revokes nothing: the peer is listed again if it returns.
+         */
+        delete: operations["forgetPeer"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/peers/{peer}/health": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Check a node's health
+         * @description Probe a peer now and return its response time and load. For this node itself, the response time is 0.
+         */
+        get: operations["checkPeer"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/topology": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Get the topology
+         * @description Return all nodes and this node's round-trip times to them. With `probe`, measure up to 64 of them now.
+         */
+        get: operations["getTopology"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/leases": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List leases
+         * @description Return the applications that other members run here, and those that were evicted or have left volumes.
+         */
+        get: operations["listLeases"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/leases/{lease_id}/eviction": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        /**
+         * Evict an application
+         * @description Remove the application's instances, keep its volumes, and refuse it from now on.
+         *
+         *     If `is_cleaned_up` is false after 25 seconds, the removal continues in the background.
+         */
+        put: operations["evictLease"];
+        post?: never;
+        /**
+         * Readmit an evicted application
+         * @description Let the application's controller deploy it here again.
+         */
+        delete: operations["readmitLease"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/leases/{lease_id}/volumes": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        post?: never;
+        /**
+         * Delete the volumes of an ended lease
+         * @description Delete the volumes with their data. The lease disappears unless it was evicted.
+         */
+        delete: operations["deleteLeaseVolumes"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/adoptions": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List the applications of other controllers
+         * @description Ask the running members which applications they hold, and whether their controllers are lost.
+         */
+        get: operations["listAdoptableApps"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/adoptions/{app}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Adopt an application
+         * @description Make this admin node the controller of an application whose controller is lost. It can be repeated.
+         *
+         *     Healing continues in the background. The response names the secrets that were not recovered.
+         */
+        post: operations["adoptApp"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/codec": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Get the settings for Temporal's tools
+         * @description Return Temporal's address as the node sees it, and the paths of the codec server for the CLI and the web UI.
+         */
+        get: operations["getCodecSettings"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/codec/encode": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Encrypt payloads
+         * @description Encrypt payloads. Each is valid as the input of one start, signal or update within five minutes.
+         */
+        post: operations["encodePayloads"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/codec/decode": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Decrypt payloads
+         * @description Decrypt payloads. Those that this installation did not encrypt are returned as they are.
+         */
+        post: operations["decodePayloads"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/network": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Get the membership
+         * @description Return this node's ID, role, certificate, addresses, access lists and problems.
+         */
+        get: operations["getNetwork"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/network/init": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Create a network
+         * @description Create a certificate authority, and make this node the network's first admin node.
+         */
+        post: operations["createNetwork"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/network/join": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Join a network
+         * @description Redeem a token and wait for a connection. If only the connection fails, the node stays a member.
+         */
+        post: operations["joinNetwork"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/network/leave": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Leave the network
+         * @description Tell the other members, and delete the certificate and the CA's key. The node keeps its ID.
+         */
+        post: operations["leaveNetwork"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/network/renew": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Renew this node's certificate
+         * @description Get a new certificate from an admin node now. Nodes also do this by themselves.
+         */
+        post: operations["renewNodeCertificate"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/network/tokens": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List join tokens
+         * @description Return the tokens that this admin node issued, without their secrets.
+         */
+        get: operations["listJoinTokens"];
+        put?: never;
+        /**
+         * Create a join token
+         * @description Create a token that is redeemed at this admin node. Only its hash is stored.
+         */
+        post: operations["createJoinToken"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/network/tokens/{token_id}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        post?: never;
+        /**
+         * Delete a join token
+         * @description Invalidate a token. Nodes that joined with it stay members.
+         */
+        delete: operations["deleteJoinToken"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/network/revocations": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Revoke a node
+         * @description Exclude a node's key from the network permanently. Every member closes its connections to it.
+         */
+        post: operations["revokeNode"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/network/access-lists/{list_name}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        /**
+         * Change the allow, deny or trust list
+         * @description Change whom this node connects with or trusts with secrets. The change persists and overrides the settings.
+         */
+        patch: operations["changeAccessList"];
+        trace?: never;
+    };
+    "/api/v1/network/remote-access": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        /**
+         * Turn remote access on or off
+         * @description Offer this node's providers to other nodes, or withdraw them. The change persists and overrides the setting.
+         */
+        put: operations["setRemoteAccess"];
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+}
+export type webhooks = Record<string, never>;
+export interface components {
+    schemas: {
+        /**
+         * AccessListBody
+         * @description Names or IDs to add to a list and to remove from it.
+         */
+        AccessListBody: {
+            /**
+             * Add
+             * @default []
+             */
+            add?: string[];
+            /**
+             * Remove
+             * @default []
+             */
+            remove?: string[];
+        };
+        /**
+         * AdoptBody
+         * @description Options of an adoption. `origin`, a node's name or ID, selects among applications with the same name.
+         * @example {}
+         * @example {
+         *       "origin": "rack"
+         *     }
+         */
+        AdoptBody: {
+            /**
+             * Origin
+             * @default
+             */
+            origin?: string;
+        };
+        /**
+         * AdoptResult
+         * @description Result of `AdoptApp`. `notes` describe what was not recovered besides `missing_secrets`.
+         */
+        AdoptResult: {
+            /**
+             * App
+             * @example shop
+             */
+            app: string;
+            /**
+             * Origin
+             * @example rack
+             */
+            origin: string;
+            /** Revision */
+            revision: number;
+            /**
+             * Source
+             * @example https://github.com/example/shop
+             */
+            source: string;
+            /**
+             * Missing Secrets
+             * @default []
+             */
+            missing_secrets: string[];
+            /**
+             * Notes
+             * @default []
+             */
+            notes: string[];
+        };
+        /**
+         * AdoptableApp
+         * @description An application of another controller. `is_adoptable` means that the controller is lost.
+         */
+        AdoptableApp: {
+            /**
+             * App
+             * @example shop
+             */
+            app: string;
+            /**
+             * Origin
+             * @example rack
+             */
+            origin: string;
+            /** Origin Id */
+            origin_id: string;
+            /**
+             * Controller
+             * @example rack
+             */
+            controller: string;
+            /** Revision */
+            revision: number;
+            /** Is Adoptable */
+            is_adoptable: boolean;
+        };
+        /**
+         * AdoptableAppList
+         * @description List of other controllers' applications.
+         */
+        AdoptableAppList: {
+            /** Apps */
+            apps: components["schemas"]["AdoptableApp"][];
+        };
+        /**
+         * AdvertisedProvider
+         * @description A provider as its owner describes it to other nodes. Capacity is a hint; the owner's ledger decides.
+         */
+        AdvertisedProvider: {
+            /** Id */
+            id: string;
+            /**
+             * Name
+             * @default
+             */
+            name: string;
+            /** Type */
+            type: string;
+            /**
+             * Host
+             * @default
+             */
+            host: string;
+            /**
+             * Port
+             * @default 0
+             */
+            port: number;
+            /**
+             * Status
+             * @default active
+             * @enum {string}
+             */
+            status: "active" | "unreachable" | "draining";
+            /**
+             * Architecture
+             * @default
+             */
+            architecture: string;
+            /**
+             * Labels
+             * @default {}
+             */
+            labels: {
+                [key: string]: string;
+            };
+            /**
+             * @default {
+             *       "volumes": true,
+             *       "publish_ports": true,
+             *       "gpu": false,
+             *       "logs": true,
+             *       "usage": true,
+             *       "image_store": true,
+             *       "image_delivery": "transfer",
+             *       "app_networks": true,
+             *       "exec": true,
+             *       "port_inspection": true,
+             *       "gateway": false,
+             *       "native_services": false,
+             *       "tunnels": false,
+             *       "self_healing": false,
+             *       "builds": false,
+             *       "lowest_port": 1,
+             *       "fencing": "node"
+             *     }
+             */
+            capabilities: components["schemas"]["ProviderCapabilities"];
+            /** @description The most that one member may reserve. */
+            share: components["schemas"]["Resources"] | null;
+            /**
+             * @default {
+             *       "cpu_millis": 0,
+             *       "memory_bytes": 0,
+             *       "storage_bytes": 0,
+             *       "gpu_millis": 0
+             *     }
+             */
+            total: components["schemas"]["Resources"];
+            /**
+             * @default {
+             *       "cpu_millis": 0,
+             *       "memory_bytes": 0,
+             *       "storage_bytes": 0,
+             *       "gpu_millis": 0
+             *     }
+             */
+            available: components["schemas"]["Resources"];
+        };
+        /**
+         * AnalysisBody
+         * @description Repository to analyze. `ref` is a branch, tag or commit; `credential` names a stored secret.
+         */
+        AnalysisBody: {
+            /**
+             * Env
+             * @default {}
+             * @example {
+             *       "LOG_LEVEL": "debug"
+             *     }
+             */
+            env?: {
+                [key: string]: string;
+            };
+            /**
+             * Secret Env
+             * @default {}
+             * @example {
+             *       "DB_PASSWORD": "correct-horse"
+             *     }
+             */
+            secret_env?: {
+                [key: string]: string;
+            };
+            /**
+             * Compose Files
+             * @description Compose files to merge, in order, relative to the application's directory. Sets `COMPOSE_FILE`.
+             * @default []
+             */
+            compose_files?: string[];
+            /**
+             * Url
+             * @example https://github.com/user/shop.git
+             */
+            url: string;
+            /**
+             * Ref
+             * @default
+             * @example main
+             */
+            ref?: string;
+            /**
+             * Credential
+             * @example credentials/github
+             */
+            credential?: string | null;
+            /**
+             * Subdir
+             * @default
+             */
+            subdir?: string;
+        };
+        /**
+         * AnalysisDocument
+         * @description Output of `iarnet analyze --json`. Its schema is `docs/schemas/analysis.schema.json`.
+         * @example {
+         *       "components": [
+         *         {
+         *           "build": {
+         *             "args": {},
+         *             "context": "frontend",
+         *             "dockerfile": "frontend/Dockerfile"
+         *           },
+         *           "env": [
+         *             {
+         *               "name": "API_URL",
+         *               "required": false,
+         *               "value": "http://backend:8000"
+         *             }
+         *           ],
+         *           "framework": "react",
+         *           "health": {
+         *             "path": "/",
+         *             "type": "http"
+         *           },
+         *           "id": "frontend",
+         *           "language": "javascript",
+         *           "name": "Frontend",
+         *           "ports": [
+         *             {
+         *               "port": 3000,
+         *               "protocol": "http",
+         *               "publish": "auto"
+         *             }
+         *           ],
+         *           "replicas": 1,
+         *           "requirements": {
+         *             "cpu": 1,
+         *             "gpu": 0,
+         *             "memory": 512,
+         *             "storage": 0
+         *           },
+         *           "root": "frontend",
+         *           "start_command": "npm start",
+         *           "type": "web",
+         *           "volumes": []
+         *         }
+         *       ],
+         *       "dag": {
+         *         "edges": [
+         *           {
+         *             "condition": "healthy",
+         *             "env": "API_URL",
+         *             "from": "frontend",
+         *             "to": "backend",
+         *             "type": "http"
+         *           }
+         *         ]
+         *       },
+         *       "evidence": [
+         *         {
+         *           "confidence": 1,
+         *           "fact": "frontend.ports",
+         *           "file": "frontend/Dockerfile",
+         *           "line": 7,
+         *           "value": "3000"
+         *         }
+         *       ],
+         *       "tree": "4b825dc642cb6eb9a060e54bf8d69288fbee4904",
+         *       "version": 1,
+         *       "warnings": []
+         *     }
+         */
+        AnalysisDocument: {
+            /**
+             * Tree
+             * @description Git tree hash. The same tree always yields the same analysis.
+             * @example 4b825dc
+             */
+            tree: string;
+            /**
+             * Version
+             * @constant
+             */
+            version: 1;
+            /** Components */
+            components: components["schemas"]["DetectedComponent"][];
+            dag: components["schemas"]["DetectedDag"];
+            /** Evidence */
+            evidence: components["schemas"]["Evidence"][];
+            /** Warnings */
+            warnings: components["schemas"]["AnalysisWarning"][];
+        };
+        /**
+         * AnalysisWarning
+         * @description A finding that the user should review, such as a conflict, an assumption or unsupported syntax.
+         */
+        AnalysisWarning: {
+            /** Code */
+            code: string;
+            /** Message */
+            message: string;
+            /** File */
+            file: string | null;
+            /** Line */
+            line: number | null;
+            /**
+             * Severity
+             * @default warning
+             * @enum {string}
+             */
+            severity: "info" | "warning";
+        };
+        /**
+         * AppAccepted
+         * @description A created application and its import run. If the import fails, a new application is deleted again.
+         * @example {
+         *       "app": "shop",
+         *       "follow": "/api/v1/runs/change.shop/019a9f6e-5f0a-7c0e-8a57-0d7f3b1c2d4e",
+         *       "run_id": "019a9f6e-5f0a-7c0e-8a57-0d7f3b1c2d4e",
+         *       "url": "http://127.0.0.1:8233/namespaces/iarnet/workflows/change.shop/019a9f6e-5f0a-7c0e-8a57-0d7f3b1c2d4e/history",
+         *       "workflow_id": "change.shop"
+         *     }
+         */
+        AppAccepted: {
+            /** Workflow Id */
+            workflow_id: string;
+            /** Run Id */
+            run_id: string;
+            /**
+             * Url
+             * @default
+             */
+            url: string;
+            /** Follow */
+            follow: string;
+            /**
+             * App
+             * @example shop
+             */
+            app: string;
+        };
+        /**
+         * AppEvent
+         * @description An entry in an application's event log. `id` increases across all applications.
+         *
+         *     `actor` requested what the event reports, or is `system` if the node acted by itself. `app` is empty in the events
+         *     of a node, such as a peer's failure.
+         */
+        AppEvent: {
+            /**
+             * Id
+             * @default 0
+             */
+            id: number;
+            /**
+             * Time
+             * Format: date-time
+             * @example 2026-12-24T18:00:00Z
+             */
+            time: string;
+            /** App */
+            app: string;
+            /**
+             * Component
+             * @default
+             */
+            component: string;
+            /**
+             * Instance
+             * @default
+             */
+            instance: string;
+            /** Kind */
+            kind: string;
+            /**
+             * Actor
+             * @default system
+             */
+            actor: string;
+            /** Message */
+            message: string;
+            /**
+             * Data
+             * @default {}
+             */
+            data: {
+                [key: string]: unknown;
+            };
+        };
+        /**
+         * AppList
+         * @description List of applications.
+         */
+        AppList: {
+            /** Apps */
+            apps: components["schemas"]["AppView"][];
+        };
+        /**
+         * AppOverrides
+         * @description Changes that a user applies to an app without a commit. They take precedence over the analysis.
+         *
+         *     Keys are `component.field` (such as `web.replicas`), `component.env.NAME`, or `*.env.NAME` for an application
+         *     variable. `secrets` maps the key of a variable to the name of a stored secret. `observed` holds corrections that
+         *     were detected at startup rather than set by a user, such as `web.port`. `pending` lists the keys that were set or
+         *     removed while the app was not running, which its next start applies.
+         */
+        AppOverrides: {
+            /**
+             * Values
+             * @default {}
+             * @example {
+             *       "web.replicas": "2"
+             *     }
+             */
+            values: {
+                [key: string]: string;
+            };
+            /**
+             * Secrets
+             * @default {}
+             */
+            secrets: {
+                [key: string]: string;
+            };
+            /**
+             * Observed
+             * @default {}
+             */
+            observed: {
+                [key: string]: string;
+            };
+            /**
+             * Pending
+             * @default []
+             */
+            pending: string[];
+        };
+        /**
+         * AppTraffic
+         * @description Traffic to an application's published components in the last minute.
+         *
+         *     `error_share` is between 0 and 1. It and `mean_s` are null if there were no requests.
+         */
+        AppTraffic: {
+            /** Requests Per S */
+            requests_per_s: number;
+            /** Mean S */
+            mean_s: number | null;
+            /** Error Share */
+            error_share: number | null;
+        };
+        /**
+         * AppView
+         * @description Status of an application.
+         *
+         *     `status` describes what is running; `deployment` has the outcome of the last change. `addresses` maps each
+         *     component that publishes a port to its URL, such as `http://host:port`.
+         */
+        AppView: {
+            /**
+             * Name
+             * @example shop
+             */
+            name: string;
+            /**
+             * Title
+             * @default
+             */
+            title: string;
+            git: components["schemas"]["GitSource"];
+            /**
+             * Status
+             * @enum {string}
+             */
+            status: "idle" | "deploying" | "running" | "degraded" | "stopping" | "stopped" | "failed" | "deleting";
+            /** Commit */
+            commit: string | null;
+            /**
+             * Revision
+             * @default 0
+             */
+            revision: number;
+            /**
+             * Components
+             * @default []
+             */
+            components: components["schemas"]["ComponentView"][];
+            /**
+             * Edges
+             * @default []
+             */
+            edges: components["schemas"]["Edge"][];
+            /**
+             * Addresses
+             * @default {}
+             * @example {
+             *       "web": "http://localhost:32768"
+             *     }
+             */
+            addresses: {
+                [key: string]: string;
+            };
+            deployment: components["schemas"]["Deployment"] | null;
+            /**
+             * Warnings
+             * @default []
+             */
+            warnings: components["schemas"]["AnalysisWarning"][];
+            traffic: components["schemas"]["AppTraffic"] | null;
+            /**
+             * Created At
+             * Format: date-time
+             * @example 2026-12-24T18:00:00Z
+             */
+            created_at: string;
+            /**
+             * Updated At
+             * Format: date-time
+             * @example 2026-12-24T18:00:00Z
+             */
+            updated_at: string;
+        };
+        /**
+         * BuildLogView
+         * @description Output of a component's image build.
+         */
+        BuildLogView: {
+            /** Component */
+            component: string;
+            /**
+             * Lines
+             * @example [
+             *       "Step 1/5 : FROM node:20-slim"
+             *     ]
+             */
+            lines: string[];
+        };
+        /**
+         * BuildRequest
+         * @description A request to build a component from `tree` and tag it with the content-derived name `image`.
+         *
+         *     It is built once for each of `architectures`, or for that of any engine if there are none.
+         */
+        BuildRequest: {
+            /**
+             * App
+             * @example shop
+             */
+            app: string;
+            /**
+             * Component
+             * @example web
+             */
+            component: string;
+            /** Tree */
+            tree: string;
+            /**
+             * Subdir
+             * @default
+             */
+            subdir?: string;
+            build: components["schemas"]["BuildSpec"];
+            /** Image */
+            image: string;
+            /**
+             * Architectures
+             * @default []
+             */
+            architectures?: string[];
+        };
+        /**
+         * BuildSpec
+         * @description How to build a component's image from the repository directory `context`.
+         *
+         *     `dockerfile` is the path of a Dockerfile in the repository; `dockerfile_inline` is the text of a generated one.
+         *     `overlay` lists pairs of a repository path and an image path to copy on top of the built image. Directories are
+         *     merged with existing content.
+         */
+        BuildSpec: {
+            /**
+             * Context
+             * @default .
+             */
+            context: string;
+            /** Dockerfile */
+            dockerfile: string | null;
+            /** Dockerfile Inline */
+            dockerfile_inline: string | null;
+            /** Target */
+            target: string | null;
+            /**
+             * Args
+             * @default {}
+             */
+            args: {
+                [key: string]: string;
+            };
+            /**
+             * Overlay
+             * @default []
+             */
+            overlay: [
+                string,
+                string
+            ][];
+        };
+        /**
+         * CaCertificateView
+         * @description The internal CA's certificate as PEM, for browser and system trust stores. The key is never exported.
+         */
+        CaCertificateView: {
+            /**
+             * Certificate
+             * @example -----BEGIN CERTIFICATE-----
+             *     …
+             */
+            certificate: string;
+        };
+        /**
+         * Capacity
+         * @description The measured capacity of a provider: `total` = `used` + `available`.
+         *
+         *     Attributes:
+         *         requested: Set if the platform schedules by requests, so that `used` is their sum and CPU cannot be
+         *             overcommitted. It is the part of `used` that this node's instances request.
+         *         machines: The machines of a cluster, if the provider can see them.
+         *         unknown: The fields of `Resources` that the provider cannot measure. They are zero, and placement leaves them
+         *             to the platform unless a limit is configured.
+         */
+        Capacity: {
+            total: components["schemas"]["Resources"];
+            used: components["schemas"]["Resources"];
+            available: components["schemas"]["Resources"];
+            requested: components["schemas"]["Resources"] | null;
+            /**
+             * Machines
+             * @default []
+             */
+            machines: components["schemas"]["MachineCapacity"][];
+            /**
+             * Unknown
+             * @default []
+             */
+            unknown: ("cpu_millis" | "memory_bytes" | "storage_bytes" | "gpu_millis")[];
+        };
+        /**
+         * CapacityView
+         * @description Capacity summed over active providers. `reserved` is claimed by IARNet's instances and plans.
+         */
+        CapacityView: {
+            total: components["schemas"]["Resources"];
+            used: components["schemas"]["Resources"];
+            available: components["schemas"]["Resources"];
+            reserved: components["schemas"]["Resources"];
+        };
+        /**
+         * ChangeBody
+         * @description Deployment request. `settings`, `secrets` and the variables are merged into the application's overrides.
+         */
+        ChangeBody: {
+            /**
+             * Env
+             * @default {}
+             * @example {
+             *       "LOG_LEVEL": "debug"
+             *     }
+             */
+            env?: {
+                [key: string]: string;
+            };
+            /**
+             * Secret Env
+             * @default {}
+             * @example {
+             *       "DB_PASSWORD": "correct-horse"
+             *     }
+             */
+            secret_env?: {
+                [key: string]: string;
+            };
+            /**
+             * Compose Files
+             * @description Compose files to merge, in order, relative to the application's directory. Sets `COMPOSE_FILE`.
+             * @default []
+             */
+            compose_files?: string[];
+            /**
+             * Components
+             * @default []
+             */
+            components?: string[];
+            /**
+             * Settings
+             * @default {}
+             * @example {
+             *       "web.env.GREETING": "hello"
+             *     }
+             */
+            settings?: {
+                [key: string]: string;
+            };
+            /**
+             * Secrets
+             * @default {}
+             * @example {
+             *       "web.env.API_KEY": "shop/api-key"
+             *     }
+             */
+            secrets?: {
+                [key: string]: string;
+            };
+            /**
+             * On Failure
+             * @default auto
+             * @enum {string}
+             */
+            on_failure?: "rollback" | "hold" | "auto";
+            /**
+             * Fetch
+             * @description Fetch the latest commit first.
+             * @default true
+             */
+            fetch?: boolean;
+            /**
+             * Commit
+             * @description Imported commit to deploy if `fetch` is false. Defaults to the running commit or, if there is none, to the latest import.
+             */
+            commit?: string | null;
+            /**
+             * Orphan Volumes
+             * @description Confirm that data may be left behind. Otherwise such a run fails with `ConfirmationRequired`.
+             * @default false
+             */
+            orphan_volumes?: boolean;
+            /**
+             * Force
+             * @description Replace components that wait for an unreachable provider. Their volumes start empty, and a singleton may run twice.
+             * @default false
+             */
+            force?: boolean;
+        };
+        /**
+         * CircuitBreakerLimits
+         * @description Concurrency limits that the gateway enforces for each port of a component. Null means unlimited.
+         *
+         *     Excess requests are rejected immediately with 503, and excess connections are closed. `pending` limits requests
+         *     that wait for one of the `connections`. `retries` limits requests that are being retried, including those waiting
+         *     for a replacement instance.
+         */
+        CircuitBreakerLimits: {
+            /** Connections */
+            connections: number | null;
+            /** Pending */
+            pending: number | null;
+            /** Requests */
+            requests: number | null;
+            /** Retries */
+            retries: number | null;
+        };
+        /**
+         * CodecPayload
+         * @description A Temporal payload in the JSON form of Protocol Buffers. `data` and the metadata values are in base64.
+         */
+        CodecPayload: {
+            /** Metadata */
+            metadata: {
+                [key: string]: string;
+            } | null;
+            /** Data */
+            data: string | null;
+        };
+        /**
+         * CodecPayloads
+         * @description The request and response of a codec server.
+         * @example {
+         *       "payloads": [
+         *         {
+         *           "data": "e30=",
+         *           "metadata": {
+         *             "encoding": "anNvbi9wbGFpbg=="
+         *           }
+         *         }
+         *       ]
+         *     }
+         */
+        CodecPayloads: {
+            /**
+             * Payloads
+             * @default []
+             */
+            payloads: components["schemas"]["CodecPayload"][];
+        };
+        /**
+         * CodecSettings
+         * @description Settings for Temporal's tools. `ui_codec_path` contains a key that decrypts, and is empty without a UI.
+         */
+        CodecSettings: {
+            /**
+             * Address
+             * @example 127.0.0.1:7233
+             */
+            address: string;
+            /**
+             * Namespace
+             * @example iarnet
+             */
+            namespace: string;
+            /**
+             * Codec Path
+             * @example /api/v1/codec
+             */
+            codec_path: string;
+            /**
+             * Ui
+             * @example http://127.0.0.1:8233
+             */
+            ui: string;
+            /**
+             * Ui Codec Path
+             * @example /api/v1/codec/ui/KEY
+             */
+            ui_codec_path: string;
+        };
+        /**
+         * CompatAnalysis
+         * @description Result of an analysis.
+         */
+        CompatAnalysis: {
+            /** Components */
+            components: components["schemas"]["CompatAnalyzedComponent"][];
+            dag: components["schemas"]["CompatDag"];
+        };
+        /**
+         * CompatAnalyzedComponent
+         * @description A component detected by the analysis.
+         */
+        CompatAnalyzedComponent: {
+            /**
+             * Id
+             * @example frontend
+             */
+            id: string;
+            /**
+             * Name
+             * @example Frontend
+             */
+            name: string;
+            /**
+             * Type
+             * @example web
+             */
+            type: string;
+            /**
+             * Language
+             * @example javascript
+             */
+            language: string | null;
+            /**
+             * Framework
+             * @example react
+             */
+            framework: string | null;
+            requirements: components["schemas"]["CompatRequirements"];
+        };
+        /**
+         * CompatApp
+         * @description Summary of an application.
+         */
+        CompatApp: {
+            /**
+             * Id
+             * @example web-app
+             */
+            id: string;
+            /**
+             * Name
+             * @example Web App
+             */
+            name: string;
+            /**
+             * Git Url
+             * @example https://github.com/user/webapp.git
+             */
+            git_url: string;
+            /**
+             * Status
+             * @enum {string}
+             */
+            status: "idle" | "running" | "stopped" | "error" | "deploying";
+            /**
+             * Components Count
+             * @example 3
+             */
+            components_count: number;
+            /**
+             * Created At
+             * Format: date-time
+             */
+            created_at: string;
+        };
+        /**
+         * CompatAppBody
+         * @description Application to create from a Git repository.
+         */
+        CompatAppBody: {
+            /**
+             * Name
+             * @example My Web App
+             */
+            name: string;
+            /**
+             * Git Url
+             * @example https://github.com/user/webapp.git
+             */
+            git_url: string;
+            /**
+             * Branch
+             * @default
+             * @example main
+             */
+            branch?: string;
+        };
+        /**
+         * CompatAppCreated
+         * @description A created application and its import run.
+         */
+        CompatAppCreated: {
+            /**
+             * Id
+             * @example web-app
+             */
+            id: string;
+            /**
+             * Name
+             * @example Web App
+             */
+            name: string;
+            /**
+             * Git Url
+             * @example https://github.com/user/webapp.git
+             */
+            git_url: string;
+            /**
+             * Status
+             * @enum {string}
+             */
+            status: "idle" | "running" | "stopped" | "error" | "deploying";
+            /**
+             * Components Count
+             * @example 3
+             */
+            components_count: number;
+            /**
+             * Created At
+             * Format: date-time
+             */
+            created_at: string;
+            /** Workflow Id */
+            workflow_id: string;
+            /** Run Id */
+            run_id: string;
+            /** Url */
+            url: string;
+            /** Follow */
+            follow: string;
+        };
+        /**
+         * CompatAppDetails
+         * @description Details of an application. `local_path` is the deployed directory within the repository.
+         */
+        CompatAppDetails: {
+            /** Id */
+            id: string;
+            /** Name */
+            name: string;
+            /** Git Url */
+            git_url: string;
+            /** Local Path */
+            local_path: string;
+            /**
+             * Status
+             * @enum {string}
+             */
+            status: "idle" | "running" | "stopped" | "error" | "deploying";
+            /** Components */
+            components: {
+                [key: string]: components["schemas"]["CompatComponentSummary"];
+            };
+            dag: components["schemas"]["CompatDagWithComponents"];
+            metrics: components["schemas"]["CompatMetrics"];
+        };
+        /**
+         * CompatAppList
+         * @description List of applications.
+         */
+        CompatAppList: {
+            /** Applications */
+            applications: components["schemas"]["CompatApp"][];
+        };
+        /**
+         * CompatCapacity
+         * @description Total capacity of all active providers.
+         */
+        CompatCapacity: {
+            /**
+             * Cpu
+             * @description cores
+             * @example 8
+             */
+            cpu: number;
+            /**
+             * Memory
+             * @description GiB
+             * @example 16
+             */
+            memory: number;
+            /**
+             * Gpu
+             * @description devices
+             * @example 2
+             */
+            gpu: number;
+            /**
+             * Storage
+             * @description GiB
+             * @example 500
+             */
+            storage: number;
+        };
+        /**
+         * CompatComponent
+         * @description A component with its first container and its resources.
+         */
+        CompatComponent: {
+            /** Id */
+            id: string;
+            /** Name */
+            name: string;
+            /** Type */
+            type: string;
+            /**
+             * Status
+             * @enum {string}
+             */
+            status: "idle" | "running" | "stopped" | "error" | "deploying";
+            /** Provider Id */
+            provider_id: string;
+            /** Container Id */
+            container_id: string;
+            resources: components["schemas"]["CompatRequirements"];
+        };
+        /**
+         * CompatComponentList
+         * @description List of components.
+         */
+        CompatComponentList: {
+            /** Components */
+            components: components["schemas"]["CompatComponent"][];
+        };
+        /**
+         * CompatComponentSummary
+         * @description Type, status and provider of a component.
+         */
+        CompatComponentSummary: {
+            /** Type */
+            type: string;
+            /**
+             * Status
+             * @enum {string}
+             */
+            status: "idle" | "running" | "stopped" | "error" | "deploying";
+            /** Provider Id */
+            provider_id: string;
+        };
+        /**
+         * CompatDag
+         * @description Edges of the dependency graph.
+         */
+        CompatDag: {
+            /** Edges */
+            edges: components["schemas"]["CompatEdge"][];
+        };
+        /**
+         * CompatDagWithComponents
+         * @description Dependency graph with its components.
+         */
+        CompatDagWithComponents: {
+            /** Edges */
+            edges: components["schemas"]["CompatEdge"][];
+            /** Components */
+            components: components["schemas"]["CompatAnalyzedComponent"][];
+        };
+        /**
+         * CompatEdge
+         * @description A dependency: `from` depends on `to`.
+         */
+        CompatEdge: {
+            /**
+             * From
+             * @example frontend
+             */
+            from: string;
+            /**
+             * To
+             * @example backend
+             */
+            to: string;
+            /**
+             * Type
+             * @example http
+             */
+            type: string;
+        };
+        /**
+         * CompatGpu
+         * @description A GPU of a node.
+         */
+        CompatGpu: {
+            /** Index */
+            index: number;
+        };
+        /**
+         * CompatLogLine
+         * @description A log line.
+         */
+        CompatLogLine: {
+            /** Timestamp */
+            timestamp: string | null;
+            /**
+             * Level
+             * @description Parsed from the line; defaults to info.
+             * @enum {string}
+             */
+            level: "info" | "warn" | "error";
+            /**
+             * Message
+             * @example listening on 8080
+             */
+            message: string;
+            /** Source */
+            source: string;
+        };
+        /**
+         * CompatLogList
+         * @description List of log lines.
+         */
+        CompatLogList: {
+            /** Logs */
+            logs: components["schemas"]["CompatLogLine"][];
+        };
+        /**
+         * CompatMetrics
+         * @description Traffic to published components in the last minute. Unknown values are null.
+         */
+        CompatMetrics: {
+            /**
+             * Requestspersecond
+             * @example 12.5
+             */
+            requestsPerSecond: number | null;
+            /**
+             * Responsetime
+             * @description mean, ms
+             * @example 8.2
+             */
+            responseTime: number | null;
+            /**
+             * Errorrate
+             * @description %
+             * @example 0.5
+             */
+            errorRate: number | null;
+        };
+        /**
+         * CompatNode
+         * @description A node. `address` and `port` are those of its peer service, or empty and 0 if it accepts no connections.
+         */
+        CompatNode: {
+            /** Id */
+            id: string;
+            /** Name */
+            name: string;
+            /**
+             * Address
+             * @example 192.168.1.100
+             */
+            address: string;
+            /** Port */
+            port: number;
+            /**
+             * Mode
+             * @enum {string}
+             */
+            mode: "Master" | "Slave";
+            resources: components["schemas"]["CompatNodeResources"];
+            /** Allow Remote Access */
+            allow_remote_access: boolean;
+            /**
+             * Last Seen
+             * Format: date-time
+             * @example 2026-12-24T18:00:00Z
+             */
+            last_seen: string;
+            /**
+             * Status
+             * @enum {string}
+             */
+            status: "Online" | "Offline";
+            /**
+             * Health
+             * @enum {string}
+             */
+            health: "healthy" | "suspect" | "unhealthy";
+            /** Region */
+            region: string;
+            /** Datacenter */
+            datacenter: string;
+            /** Verified */
+            verified: boolean;
+        };
+        /**
+         * CompatNodeList
+         * @description The nodes that allow remote access.
+         */
+        CompatNodeList: {
+            /** Nodes */
+            nodes: components["schemas"]["CompatNode"][];
+        };
+        /**
+         * CompatNodeResources
+         * @description Resources of a node. Memory is in MiB, and `current_load` is from 0 to 1.
+         */
+        CompatNodeResources: {
+            /** Cpu Cores */
+            cpu_cores: number;
+            /** Total Memory Mb */
+            total_memory_mb: number;
+            /** Available Memory Mb */
+            available_memory_mb: number;
+            /** Gpus */
+            gpus: components["schemas"]["CompatGpu"][];
+            /** Supported Models */
+            supported_models: string[];
+            /** Current Load */
+            current_load: number;
+        };
+        /**
+         * CompatPeer
+         * @description A peer. `address` is empty if it accepts no connections. Only an active or suspect peer has providers.
+         */
+        CompatPeer: {
+            /**
+             * Address
+             * @example 192.168.1.100:50051
+             */
+            address: string;
+            /**
+             * Status
+             * @enum {string}
+             */
+            status: "active" | "suspect" | "dead" | "left" | "revoked";
+            /**
+             * Last Seen
+             * Format: date-time
+             * @example 2026-12-24T18:00:00Z
+             */
+            last_seen: string;
+            /** Providers */
+            providers: components["schemas"]["CompatPeerProvider"][];
+            /** Id */
+            id: string;
+            /** Name */
+            name: string;
+            /** Verified */
+            verified: boolean;
+        };
+        /**
+         * CompatPeerList
+         * @description The other nodes. `hint` says how unverified peers become members, if there are any.
+         */
+        CompatPeerList: {
+            /** Nodes */
+            nodes: components["schemas"]["CompatPeer"][];
+            /**
+             * Hint
+             * @default
+             */
+            hint: string;
+        };
+        /**
+         * CompatPeerProvider
+         * @description A provider of a peer.
+         */
+        CompatPeerProvider: {
+            /**
+             * Id
+             * @example local-docker
+             */
+            id: string;
+            /**
+             * Type
+             * @example docker
+             */
+            type: string;
+            /**
+             * Status
+             * @enum {string}
+             */
+            status: "active" | "unreachable" | "draining" | "unverified" | "suspect";
+        };
+        /**
+         * CompatProvider
+         * @description A provider with its status and capacity.
+         */
+        CompatProvider: {
+            /**
+             * Id
+             * @example local-docker
+             */
+            id: string;
+            /**
+             * Name
+             * @example Local Docker
+             */
+            name: string;
+            /**
+             * Type
+             * @example docker
+             */
+            type: string;
+            /**
+             * Host
+             * @example localhost
+             */
+            host: string;
+            /**
+             * Port
+             * @example 2376
+             */
+            port: number;
+            /**
+             * Status
+             * @example active
+             */
+            status: string;
+            capacity: components["schemas"]["CompatProviderCapacity"];
+        };
+        /**
+         * CompatProviderBody
+         * @description Provider to register. Credentials in the type-specific `config` are encrypted and never returned.
+         */
+        CompatProviderBody: {
+            /**
+             * Name
+             * @example K8s Cluster
+             */
+            name: string;
+            /**
+             * Type
+             * @example k8s
+             */
+            type: string;
+            /**
+             * Host
+             * @example k8s.example.com
+             */
+            host: string;
+            /**
+             * Port
+             * @example 6443
+             */
+            port: number;
+            /**
+             * Config
+             * @default {}
+             * @example {
+             *       "kubeconfig": "...",
+             *       "namespace": "default"
+             *     }
+             */
+            config?: {
+                [key: string]: string;
+            };
+        };
+        /**
+         * CompatProviderCapacity
+         * @description Total capacity of one provider.
+         */
+        CompatProviderCapacity: {
+            /**
+             * Cpu
+             * @description cores
+             * @example 4
+             */
+            cpu: number;
+            /**
+             * Memory
+             * @description GiB
+             * @example 8
+             */
+            memory: number;
+            /**
+             * Gpu
+             * @description devices
+             * @example 1
+             */
+            gpu: number;
+        };
+        /**
+         * CompatProviderList
+         * @description List of providers.
+         */
+        CompatProviderList: {
+            /** Providers */
+            providers: components["schemas"]["CompatProvider"][];
+        };
+        /**
+         * CompatRequirements
+         * @description Resource requirements of a component.
+         */
+        CompatRequirements: {
+            /**
+             * Cpu
+             * @description cores
+             * @example 1
+             */
+            cpu: number;
+            /**
+             * Memory
+             * @description MiB
+             * @example 512
+             */
+            memory: number;
+            /**
+             * Gpu
+             * @description devices
+             * @example 0
+             */
+            gpu: number;
+        };
+        /**
+         * Component
+         * @description A deployable part of an application. Exactly one of `image` and `build` is set.
+         *
+         *     `aliases` are additional host names by which other components reach it. `files` are copied into its container.
+         *     A `singleton` never has two instances that run at the same time.
+         */
+        Component: {
+            /**
+             * Name
+             * @example web
+             */
+            name: string;
+            /**
+             * Kind
+             * @enum {string}
+             */
+            kind: "web" | "api" | "worker" | "database" | "cache" | "queue" | "job" | "static";
+            /** Language */
+            language: string | null;
+            /** Framework */
+            framework: string | null;
+            /**
+             * Root
+             * @default .
+             */
+            root: string;
+            /** Image */
+            image: string | null;
+            build: components["schemas"]["BuildSpec"] | null;
+            /** Entrypoint */
+            entrypoint: string[] | null;
+            /** Command */
+            command: string[] | null;
+            /** Start Command */
+            start_command: string | null;
+            /**
+             * Ports
+             * @default []
+             */
+            ports: components["schemas"]["Port"][];
+            /**
+             * Env
+             * @default []
+             */
+            env: components["schemas"]["EnvVar"][];
+            health: components["schemas"]["HealthCheck"] | null;
+            limits: components["schemas"]["CircuitBreakerLimits"] | null;
+            ejection: components["schemas"]["OutlierDetection"] | null;
+            /**
+             * @default {
+             *       "cpu_millis": 250,
+             *       "memory_bytes": 268435456,
+             *       "storage_bytes": 0,
+             *       "gpu_millis": 0
+             *     }
+             */
+            resources: components["schemas"]["Resources"];
+            /**
+             * Volumes
+             * @default []
+             */
+            volumes: components["schemas"]["Volume"][];
+            /**
+             * @default {
+             *       "keys": {}
+             *     }
+             */
+            image_volumes: components["schemas"]["ImageVolumes"];
+            /**
+             * Replicas
+             * @default 1
+             */
+            replicas: number;
+            /**
+             * Singleton
+             * @default false
+             */
+            singleton: boolean;
+            placement: components["schemas"]["PlacementConstraints"] | null;
+            /** User */
+            user: string | null;
+            /**
+             * Capabilities
+             * @default []
+             */
+            capabilities: string[];
+            /** Working Dir */
+            working_dir: string | null;
+            /**
+             * Aliases
+             * @default []
+             */
+            aliases: string[];
+            /**
+             * Files
+             * @default []
+             */
+            files: components["schemas"]["ContainerFile"][];
+            /**
+             * @default {
+             *       "network": "app",
+             *       "extra_hosts": {},
+             *       "dns": [],
+             *       "dns_search": [],
+             *       "dns_options": [],
+             *       "init": true,
+             *       "tty": false,
+             *       "stdin": false,
+             *       "stop_grace_period_s": 10,
+             *       "read_only": false,
+             *       "tmpfs": {},
+             *       "code_volumes": [],
+             *       "shm_bytes": 0,
+             *       "pids": 512,
+             *       "ulimits": {},
+             *       "sysctls": {},
+             *       "groups": [],
+             *       "cap_drop": [],
+             *       "oom_score": 0,
+             *       "labels": {}
+             *     }
+             */
+            container: components["schemas"]["ContainerOptions"];
+        };
+        /**
+         * ComponentList
+         * @description List of an application's components.
+         */
+        ComponentList: {
+            /** Components */
+            components: components["schemas"]["ComponentView"][];
+        };
+        /**
+         * ComponentProgress
+         * @description Progress of one component. `output` is the latest line of a running build; only the API sets it.
+         */
+        ComponentProgress: {
+            /** Component */
+            component: string;
+            /**
+             * Phase
+             * @enum {string}
+             */
+            phase: "waiting" | "building" | "pulling" | "starting" | "healthy" | "completed" | "kept" | "failed" | "removing" | "removed" | "rolled-back";
+            /**
+             * Detail
+             * @default
+             */
+            detail: string;
+            /**
+             * Output
+             * @default
+             */
+            output: string;
+            /**
+             * Provider Id
+             * @default
+             */
+            provider_id: string;
+            /**
+             * Instance
+             * @default
+             */
+            instance: string;
+        };
+        /**
+         * ComponentView
+         * @description Status of a component.
+         *
+         *     `state` compares running instances with `replicas`; `phase` and `detail` describe a deployment in progress.
+         *     For a `degraded` component, `detail` may instead name the unreachable provider that it waits for.
+         *     `on_all_interfaces` lists the `addresses` that are not limited to one address of the host. `traffic` is null if
+         *     the gateway has proxied no traffic to it.
+         */
+        ComponentView: {
+            /** Name */
+            name: string;
+            /**
+             * Kind
+             * @enum {string}
+             */
+            kind: "web" | "api" | "worker" | "database" | "cache" | "queue" | "job" | "static";
+            /** Language */
+            language: string | null;
+            /** Framework */
+            framework: string | null;
+            /**
+             * State
+             * @enum {string}
+             */
+            state: "idle" | "changing" | "running" | "degraded" | "completed" | "stopped" | "failed";
+            /**
+             * Phase
+             * @default
+             */
+            phase: string;
+            /**
+             * Detail
+             * @default
+             */
+            detail: string;
+            /** Replicas */
+            replicas: number;
+            /**
+             * Provider Id
+             * @default
+             */
+            provider_id: string;
+            /**
+             * Image
+             * @default
+             */
+            image: string;
+            resources: components["schemas"]["Resources"];
+            /**
+             * Addresses
+             * @default []
+             */
+            addresses: string[];
+            /**
+             * On All Interfaces
+             * @default []
+             */
+            on_all_interfaces: string[];
+            /**
+             * Instances
+             * @default []
+             */
+            instances: components["schemas"]["Instance"][];
+            traffic: components["schemas"]["RecentTraffic"] | null;
+        };
+        /**
+         * ContainerFile
+         * @description A file that is copied into the container before it starts.
+         *
+         *     `value` and `secret` work as for an environment variable. If neither is set, the user must still provide the
+         *     content. `mode` holds the permission bits, as for chmod.
+         */
+        ContainerFile: {
+            /** Name */
+            name: string;
+            /** Path */
+            path: string;
+            /** Value */
+            value: string | null;
+            /** Secret */
+            secret: string | null;
+            /**
+             * Mode
+             * @default 292
+             */
+            mode: number;
+            /**
+             * Uid
+             * @default 0
+             */
+            uid: number;
+            /**
+             * Gid
+             * @default 0
+             */
+            gid: number;
+        };
+        /**
+         * ContainerOptions
+         * @description Container runtime options. Unset options keep the defaults of the image and the engine.
+         *
+         *     No option gives access to the host or to another application, so a repository may request any of them. Host
+         *     devices, directories and namespaces are not supported.
+         *
+         *     `network="none"` disables networking. `extra_hosts` maps host names to addresses; `host-gateway` is the engine's
+         *     host. `cap_drop` lists Linux capabilities to drop; `ALL` drops all except the requested ones. `tmpfs` maps
+         *     in-memory directories to their mount options. An `oom_score` above 0 makes the kernel kill the container earlier
+         *     when memory runs out. `runtime` names a runtime configured in the engine. `code_volumes` lists the `VOLUME`
+         *     paths that the build fills with code; each image gets new volumes there, or the old code would keep running.
+         *
+         *     Before an instance stops, its in-flight requests get `drain_timeout_s` to finish; None selects the default. It
+         *     then gets the stop signal, and SIGKILL after `stop_grace_period_s`.
+         */
+        ContainerOptions: {
+            /**
+             * Network
+             * @default app
+             * @enum {string}
+             */
+            network: "app" | "none";
+            /** Hostname */
+            hostname: string | null;
+            /** Domain */
+            domain: string | null;
+            /**
+             * Extra Hosts
+             * @default {}
+             */
+            extra_hosts: {
+                [key: string]: string | "host-gateway";
+            };
+            /**
+             * Dns
+             * @default []
+             */
+            dns: string[];
+            /**
+             * Dns Search
+             * @default []
+             */
+            dns_search: string[];
+            /**
+             * Dns Options
+             * @default []
+             */
+            dns_options: string[];
+            /**
+             * Init
+             * @default true
+             */
+            init: boolean;
+            /**
+             * Tty
+             * @default false
+             */
+            tty: boolean;
+            /**
+             * Stdin
+             * @default false
+             */
+            stdin: boolean;
+            /** Stop Signal */
+            stop_signal: string | null;
+            /**
+             * Stop Grace Period S
+             * @default 10
+             */
+            stop_grace_period_s: number;
+            /** Drain Timeout S */
+            drain_timeout_s: number | null;
+            /**
+             * Read Only
+             * @default false
+             */
+            read_only: boolean;
+            /**
+             * Tmpfs
+             * @default {}
+             */
+            tmpfs: {
+                [key: string]: string;
+            };
+            /**
+             * Code Volumes
+             * @default []
+             */
+            code_volumes: string[];
+            /**
+             * Shm Bytes
+             * @default 0
+             */
+            shm_bytes: number;
+            /**
+             * Pids
+             * @default 512
+             */
+            pids: number;
+            /**
+             * Ulimits
+             * @default {}
+             */
+            ulimits: {
+                [key: string]: components["schemas"]["Ulimit"];
+            };
+            /**
+             * Sysctls
+             * @default {}
+             */
+            sysctls: {
+                [key: string]: string;
+            };
+            /**
+             * Groups
+             * @default []
+             */
+            groups: string[];
+            /**
+             * Cap Drop
+             * @default []
+             */
+            cap_drop: string[];
+            /**
+             * Oom Score
+             * @default 0
+             */
+            oom_score: number;
+            /** Runtime */
+            runtime: string | null;
+            /**
+             * Labels
+             * @default {}
+             */
+            labels: {
+                [key: string]: string;
+            };
+        };
+        /**
+         * CreateAppBody
+         * @description Application to create. `name` defaults to the repository name; `credential` names a stored secret.
+         */
+        CreateAppBody: {
+            /**
+             * Url
+             * @example https://github.com/user/shop.git
+             */
+            url: string;
+            /**
+             * Name
+             * @example shop
+             */
+            name?: string | null;
+            /**
+             * Title
+             * @default
+             */
+            title?: string;
+            /**
+             * Ref
+             * @default
+             * @example main
+             */
+            ref?: string;
+            /**
+             * Credential
+             * @example credentials/github
+             */
+            credential?: string | null;
+            /**
+             * Subdir
+             * @default
+             */
+            subdir?: string;
+        };
+        /**
+         * CreateDomainBody
+         * @description Domain to add. `*.example.org` matches every subdomain that is not a domain of its own.
+         */
+        CreateDomainBody: {
+            /**
+             * App
+             * @example shop
+             */
+            app: string;
+            /**
+             * Component
+             * @example web
+             */
+            component: string;
+            /**
+             * Port
+             * @default 0
+             */
+            port?: number;
+            /**
+             * Certificate
+             * @default internal
+             * @enum {string}
+             */
+            certificate?: "internal" | "uploaded" | "acme" | "none";
+            /** Chain */
+            chain?: string | null;
+            /** Key */
+            key?: string | null;
+            /**
+             * Allow Http
+             * @default false
+             */
+            allow_http?: boolean;
+            /** Redirect To */
+            redirect_to?: string | null;
+            /**
+             * Host
+             * @example shop.localhost
+             */
+            host: string;
+        };
+        /**
+         * CreateEndpointBody
+         * @description External server that listens on the same ports as `component`.
+         */
+        CreateEndpointBody: {
+            /**
+             * App
+             * @example shop
+             */
+            app: string;
+            /**
+             * Component
+             * @example api
+             */
+            component: string;
+            /**
+             * Address
+             * @example 192.0.2.7
+             */
+            address: string | unknown | unknown;
+            /**
+             * Weight
+             * @default 100
+             * @example 100
+             */
+            weight?: number;
+        };
+        /**
+         * CreateRouteBody
+         * @description Route to add. `id` defaults to a name derived from the application, component and path.
+         */
+        CreateRouteBody: {
+            /**
+             * App
+             * @example shop
+             */
+            app: string;
+            /**
+             * Component
+             * @example api
+             */
+            component: string;
+            /**
+             * Port
+             * @default 0
+             */
+            port?: number;
+            /**
+             * Hosts
+             * @default []
+             */
+            hosts?: string[];
+            /**
+             * Path
+             * @default /
+             * @example /orders
+             */
+            path?: string;
+            /**
+             * Headers
+             * @default {}
+             * @example {
+             *       "x-beta": "yes"
+             *     }
+             */
+            headers?: {
+                [key: string]: string;
+            };
+            /**
+             * Cookies
+             * @default {}
+             */
+            cookies?: {
+                [key: string]: string;
+            };
+            /**
+             * To
+             * @example [
+             *       {
+             *         "component": "api",
+             *         "weight": 90
+             *       },
+             *       {
+             *         "component": "api-next",
+             *         "weight": 10
+             *       }
+             *     ]
+             */
+            to: components["schemas"]["RouteBackendInput"][];
+            /** Mirror */
+            mirror?: string | null;
+            /**
+             * Timeout S
+             * @description Request timeout in seconds; null disables it.
+             */
+            timeout_s?: number | null;
+            /**
+             * Retries
+             * @description Maximum retries of a request that reached no backend; null retries for up to 30 s.
+             */
+            retries?: number | null;
+            /**
+             * Id
+             * @example orders-canary
+             */
+            id?: string | null;
+        };
+        /**
+         * CreatedJoinToken
+         * @description A new join token. `token` is shown only once; it is redeemed at `join_address`.
+         */
+        CreatedJoinToken: {
+            /** Id */
+            id: string;
+            /** Admin */
+            admin: boolean;
+            /** Uses */
+            uses: number;
+            /** Used By */
+            used_by: string[];
+            /**
+             * Expires At
+             * Format: date-time
+             * @example 2026-12-24T18:00:00Z
+             */
+            expires_at: string;
+            /**
+             * Status
+             * @enum {string}
+             */
+            status: "active" | "used" | "expired";
+            /** Token */
+            token: string;
+            /** Join Address */
+            join_address: string;
+        };
+        /**
+         * DeployComponentsBody
+         * @description Components to deploy, together with their dependencies. Empty means all.
+         */
+        DeployComponentsBody: {
+            /**
+             * Components
+             * @default []
+             * @example [
+             *       "frontend",
+             *       "backend"
+             *     ]
+             */
+            components?: string[];
+        };
+        /**
+         * Deployment
+         * @description One execution of a plan.
+         *
+         *     `id` is `{app}.{number}`. `node` is the node that reads the sources and builds the images. `trace` is the trace ID
+         *     if `telemetry.endpoint` is configured. `actor` started the change: a principal such as `local-admin`, `system`
+         *     or `temporal-client`.
+         */
+        Deployment: {
+            /** Id */
+            id: string;
+            /**
+             * App
+             * @example shop
+             */
+            app: string;
+            /** Number */
+            number: number;
+            /** Epoch */
+            epoch: number;
+            /**
+             * Cause
+             * @enum {string}
+             */
+            cause: "deploy" | "heal" | "scale" | "migrate" | "rollback" | "retry" | "recover" | "stop" | "start" | "restart" | "delete" | "configure";
+            /**
+             * Actor
+             * @default unknown
+             */
+            actor: string;
+            /** Workflow Id */
+            workflow_id: string;
+            /** Run Id */
+            run_id: string;
+            /**
+             * Node
+             * @default
+             */
+            node: string;
+            /**
+             * Status
+             * @default running
+             * @enum {string}
+             */
+            status: "running" | "succeeded" | "failed" | "rolled-back" | "cancelled";
+            /**
+             * Revision
+             * @default 0
+             */
+            revision: number;
+            /**
+             * Previous Revision
+             * @default 0
+             */
+            previous_revision: number;
+            progress: components["schemas"]["DeploymentProgress"] | null;
+            failure: components["schemas"]["DeploymentFailure"] | null;
+            /**
+             * Started At
+             * Format: date-time
+             * @example 2026-12-24T18:00:00Z
+             */
+            started_at: string;
+            /** Finished At */
+            finished_at: string | null;
+            /**
+             * Trace
+             * @default
+             */
+            trace: string;
+        };
+        /**
+         * DeploymentFailure
+         * @description Why a deployment failed.
+         *
+         *     `code` is a stable error code. `where` locates the problem, for example a file and line or a key. `log` holds the
+         *     last log lines of the failed instance. `observed` holds overrides that would match the observed behavior.
+         *     `rollback_leftovers` lists what the rollback could not undo.
+         */
+        DeploymentFailure: {
+            /** Code */
+            code: string;
+            /** Message */
+            message: string;
+            /**
+             * Hint
+             * @default
+             */
+            hint: string;
+            /**
+             * Where
+             * @default
+             */
+            where: string;
+            /**
+             * Component
+             * @default
+             */
+            component: string;
+            /**
+             * Log
+             * @default []
+             */
+            log: string[];
+            /**
+             * Observed
+             * @default {}
+             */
+            observed: {
+                [key: string]: string;
+            };
+            /**
+             * Rollback Leftovers
+             * @default []
+             */
+            rollback_leftovers: string[];
+        };
+        /**
+         * DeploymentList
+         * @description List of deployments, newest first.
+         */
+        DeploymentList: {
+            /** Deployments */
+            deployments: components["schemas"]["Deployment"][];
+        };
+        /**
+         * DeploymentProgress
+         * @description Progress of a deployment, returned by the `progress` query and shown in the Temporal web UI.
+         *
+         *     `rollback_leftovers` lists what remains of a deployment that was rolled back, failed or was cancelled. `commit` is
+         *     the Git commit being deployed, once it is known.
+         */
+        DeploymentProgress: {
+            /**
+             * App
+             * @example shop
+             */
+            app: string;
+            /**
+             * Deployment Id
+             * @default
+             */
+            deployment_id: string;
+            /**
+             * Revision
+             * @default 0
+             */
+            revision: number;
+            /**
+             * Commit
+             * @default
+             */
+            commit: string;
+            /**
+             * Status
+             * @default running
+             * @enum {string}
+             */
+            status: "running" | "succeeded" | "failed" | "rolled-back" | "cancelled";
+            /**
+             * Step
+             * @default
+             */
+            step: string;
+            /**
+             * Components
+             * @default []
+             */
+            components: components["schemas"]["ComponentProgress"][];
+            failure: components["schemas"]["DeploymentFailure"] | null;
+            /**
+             * Rollback Leftovers
+             * @default []
+             */
+            rollback_leftovers: string[];
+        };
+        /**
+         * DetectedComponent
+         * @description A detected component. Exactly one of `image` and `build` is set.
+         */
+        DetectedComponent: {
+            /**
+             * Id
+             * @example order-api
+             */
+            id: string;
+            /**
+             * Name
+             * @description Display name.
+             * @example Order Api
+             */
+            name: string;
+            /**
+             * Type
+             * @example api
+             * @enum {string}
+             */
+            type: "web" | "api" | "worker" | "database" | "cache" | "queue" | "job" | "static";
+            /**
+             * Language
+             * @example python
+             */
+            language: string | null;
+            /**
+             * Framework
+             * @example fastapi
+             */
+            framework: string | null;
+            requirements: components["schemas"]["DetectedResourceRequirements"];
+            /**
+             * Root
+             * @description Directory in the repository.
+             * @example orders
+             */
+            root: string;
+            /** Image */
+            image: string | null;
+            build: components["schemas"]["BuildSpec"] | null;
+            /** Entrypoint */
+            entrypoint: string[] | null;
+            /** Command */
+            command: string[] | null;
+            /**
+             * Start Command
+             * @example uvicorn app:app
+             */
+            start_command: string | null;
+            /** Ports */
+            ports: components["schemas"]["Port"][];
+            /** Env */
+            env: components["schemas"]["EnvVar"][];
+            health: components["schemas"]["HealthCheck"] | null;
+            limits: components["schemas"]["CircuitBreakerLimits"] | null;
+            ejection: components["schemas"]["OutlierDetection"] | null;
+            /** Volumes */
+            volumes: components["schemas"]["Volume"][];
+            /**
+             * Replicas
+             * @default 1
+             */
+            replicas: number;
+            /**
+             * Singleton
+             * @default false
+             */
+            singleton: boolean;
+            placement: components["schemas"]["PlacementConstraints"] | null;
+            /** User */
+            user: string | null;
+            /**
+             * Capabilities
+             * @default []
+             */
+            capabilities: string[];
+            /** Working Dir */
+            working_dir: string | null;
+            /**
+             * Aliases
+             * @default []
+             */
+            aliases: string[];
+            /**
+             * Files
+             * @default []
+             */
+            files: components["schemas"]["ContainerFile"][];
+            /**
+             * @default {
+             *       "network": "app",
+             *       "extra_hosts": {},
+             *       "dns": [],
+             *       "dns_search": [],
+             *       "dns_options": [],
+             *       "init": true,
+             *       "tty": false,
+             *       "stdin": false,
+             *       "stop_grace_period_s": 10,
+             *       "read_only": false,
+             *       "tmpfs": {},
+             *       "code_volumes": [],
+             *       "shm_bytes": 0,
+             *       "pids": 512,
+             *       "ulimits": {},
+             *       "sysctls": {},
+             *       "groups": [],
+             *       "cap_drop": [],
+             *       "oom_score": 0,
+             *       "labels": {}
+             *     }
+             */
+            container: components["schemas"]["ContainerOptions"];
+        };
+        /**
+         * DetectedDag
+         * @description Dependency graph of the detected components.
+         */
+        DetectedDag: {
+            /** Edges */
+            edges: components["schemas"]["Edge"][];
+        };
+        /**
+         * DetectedResourceRequirements
+         * @description Resource requirements including storage.
+         */
+        DetectedResourceRequirements: {
+            /**
+             * Cpu
+             * @description cores
+             * @example 1
+             */
+            cpu: number;
+            /**
+             * Memory
+             * @description MiB
+             * @example 512
+             */
+            memory: number;
+            /**
+             * Gpu
+             * @description devices
+             * @example 0
+             */
+            gpu: number;
+            /**
+             * Storage
+             * @description MiB
+             * @example 0
+             */
+            storage: number;
+        };
+        /**
+         * DiscoveredProvider
+         * @description A provider of another node. Those of members are also placement candidates, with a `ProviderState`.
+         *
+         *     `status` is `unverified` if no member signed the description, `suspect` while its node is not known to be alive,
+         *     and otherwise what its node reports.
+         */
+        DiscoveredProvider: {
+            /** Node Id */
+            node_id: string;
+            /** Node Name */
+            node_name: string;
+            /**
+             * Status
+             * @enum {string}
+             */
+            status: "active" | "unreachable" | "draining" | "unverified" | "suspect";
+            provider: components["schemas"]["AdvertisedProvider"];
+        };
+        /**
+         * DomainBody
+         * @description A domain's target and TLS configuration.
+         *
+         *     `certificate` is `internal` (issued by the internal CA), `acme`, `uploaded` (pass `chain` and `key` as PEM;
+         *     neither is returned) or `none` (HTTP only). `port` 0 selects the component's first HTTP port. `allow_http` serves
+         *     plain HTTP instead of redirecting it to HTTPS. `redirect_to` redirects all requests to another domain.
+         */
+        DomainBody: {
+            /**
+             * App
+             * @example shop
+             */
+            app: string;
+            /**
+             * Component
+             * @example web
+             */
+            component: string;
+            /**
+             * Port
+             * @default 0
+             */
+            port?: number;
+            /**
+             * Certificate
+             * @default internal
+             * @enum {string}
+             */
+            certificate?: "internal" | "uploaded" | "acme" | "none";
+            /** Chain */
+            chain?: string | null;
+            /** Key */
+            key?: string | null;
+            /**
+             * Allow Http
+             * @default false
+             */
+            allow_http?: boolean;
+            /** Redirect To */
+            redirect_to?: string | null;
+        };
+        /**
+         * DomainList
+         * @description List of domains.
+         */
+        DomainList: {
+            /** Domains */
+            domains: components["schemas"]["DomainView"][];
+        };
+        /**
+         * DomainView
+         * @description Status of a domain.
+         *
+         *     `state` is `ready` (served at `url`), `waiting` (for its certificate) or `failed` (see `problem`). `warning`
+         *     reports an upcoming failure, such as an expiring certificate.
+         */
+        DomainView: {
+            /**
+             * Host
+             * @example shop.localhost
+             */
+            host: string;
+            /**
+             * App
+             * @example shop
+             */
+            app: string;
+            /**
+             * Component
+             * @example web
+             */
+            component: string;
+            /** Port */
+            port: number;
+            /**
+             * Url
+             * @example https://shop.localhost
+             */
+            url: string;
+            /**
+             * Certificate
+             * @enum {string}
+             */
+            certificate: "internal" | "uploaded" | "acme" | "none";
+            /** Allow Http */
+            allow_http: boolean;
+            /** Redirect To */
+            redirect_to: string | null;
+            /**
+             * State
+             * @enum {string}
+             */
+            state: "ready" | "waiting" | "failed";
+            /**
+             * Problem
+             * @default
+             */
+            problem: string;
+            /**
+             * Warning
+             * @default
+             */
+            warning: string;
+            /**
+             * Issuer
+             * @default
+             */
+            issuer: string;
+            /** Not Before */
+            not_before: string | null;
+            /** Not After */
+            not_after: string | null;
+        };
+        /**
+         * DriftFinding
+         * @description A difference between a provider and the store, and the action that corrects it.
+         *
+         *     - `remove`: remove the resource from the provider.
+         *     - `adopt`: record the instance, which matches its stored spec.
+         *     - `admit`: route traffic to the instance.
+         *     - `forget`: delete the stored record.
+         *     - `close`: close the service's listeners.
+         *     - `heal`, `stop`: start a change that redeploys or stops the application.
+         *     - `keep`: leave the resource, because it holds data.
+         *     - `wait`: wait for the running change.
+         *
+         *     `outcome` is empty if no action was attempted, and `left` if it was skipped because the state changed or another
+         *     workflow is handling the resource. For `left` and `failed`, `problem` gives the reason.
+         */
+        DriftFinding: {
+            /**
+             * Kind
+             * @example instance
+             * @enum {string}
+             */
+            kind: "application" | "instance" | "endpoint" | "service" | "network" | "volume" | "gateway" | "lease" | "port" | "secret";
+            /**
+             * Name
+             * @example iarnet-shop-web-r1-0
+             */
+            name: string;
+            /**
+             * App
+             * @default
+             * @example shop
+             */
+            app: string;
+            /**
+             * Id
+             * @description The provider's ID of the resource.
+             * @default
+             */
+            id: string;
+            /**
+             * Action
+             * @example remove
+             * @enum {string}
+             */
+            action: "remove" | "adopt" | "admit" | "forget" | "close" | "heal" | "stop" | "keep" | "wait";
+            /**
+             * Reason
+             * @example shop was deleted
+             */
+            reason: string;
+            /**
+             * Outcome
+             * @default
+             * @enum {string}
+             */
+            outcome: "" | "done" | "left" | "failed";
+            /**
+             * Problem
+             * @default
+             */
+            problem: string;
+        };
+        /**
+         * Edge
+         * @description A dependency: `from` starts once `to` meets `condition`.
+         *
+         *     `env` is the environment variable that `from` reads to locate `to`, if the analysis found one.
+         */
+        Edge: {
+            /**
+             * From
+             * @example web
+             */
+            from: string;
+            /**
+             * To
+             * @example web
+             */
+            to: string;
+            /**
+             * Type
+             * @default tcp
+             * @enum {string}
+             */
+            type: "http" | "grpc" | "websocket" | "tcp" | "udp" | "database" | "cache" | "queue" | "volume" | "order";
+            /**
+             * Condition
+             * @default healthy
+             * @enum {string}
+             */
+            condition: "started" | "healthy" | "completed";
+            /** Env */
+            env: string | null;
+        };
+        /**
+         * EndpointBody
+         * @description Load-balancing weight of an endpoint, relative to the other endpoints of its component.
+         */
+        EndpointBody: {
+            /**
+             * Weight
+             * @example 100
+             */
+            weight: number;
+        };
+        /**
+         * EndpointList
+         * @description List of endpoints. `problem` explains why load figures are missing.
+         */
+        EndpointList: {
+            /** Endpoints */
+            endpoints: components["schemas"]["EndpointView"][];
+            /**
+             * Problem
+             * @default
+             */
+            problem: string;
+        };
+        /**
+         * EndpointLoad
+         * @description Current load of an endpoint, as counted by the gateway.
+         *
+         *     `ejected` means that outlier detection has temporarily removed it from load balancing.
+         */
+        EndpointLoad: {
+            /** Instance */
+            instance: string;
+            /**
+             * Connections
+             * @default 0
+             */
+            connections: number;
+            /**
+             * Requests
+             * @default 0
+             */
+            requests: number;
+            /**
+             * Requests Total
+             * @default 0
+             */
+            requests_total: number;
+            /**
+             * Errors Total
+             * @default 0
+             */
+            errors_total: number;
+            /**
+             * Healthy
+             * @default true
+             */
+            healthy: boolean;
+            /**
+             * Ejected
+             * @default false
+             */
+            ejected: boolean;
+        };
+        /**
+         * EndpointPort
+         * @description A port of an endpoint, with its protocol.
+         */
+        EndpointPort: {
+            /** Port */
+            port: number;
+            /**
+             * Protocol
+             * @enum {string}
+             */
+            protocol: "http" | "grpc" | "websocket" | "tcp" | "udp";
+        };
+        /**
+         * EndpointView
+         * @description Status of an endpoint.
+         *
+         *     Deployments don't manage `external` endpoints. `load` and `health` come from the gateway, if it is available. An
+         *     `ejected` endpoint failed too often and temporarily receives no traffic.
+         */
+        EndpointView: {
+            /**
+             * Instance
+             * @example iarnet-shop-api-r2-0
+             */
+            instance: string;
+            /**
+             * App
+             * @example shop
+             */
+            app: string;
+            /**
+             * Component
+             * @example web
+             */
+            component: string;
+            /** Provider Id */
+            provider_id: string;
+            /** Revision */
+            revision: number | null;
+            /**
+             * Address
+             * @example 10.210.8.3
+             */
+            address: string;
+            /** Ports */
+            ports: components["schemas"]["EndpointPort"][];
+            /** Weight */
+            weight: number;
+            /**
+             * State
+             * @enum {string}
+             */
+            state: "active" | "suspended" | "draining" | "held";
+            /**
+             * Health
+             * @enum {string}
+             */
+            health: "healthy" | "unhealthy" | "ejected" | "unknown";
+            /** External */
+            external: boolean;
+            load: components["schemas"]["EndpointLoad"] | null;
+        };
+        /**
+         * EnvPatch
+         * @description Variables to set and remove, for `component` or else for the application.
+         */
+        EnvPatch: {
+            /** Component */
+            component?: string | null;
+            /**
+             * Env
+             * @default {}
+             * @example {
+             *       "LOG_LEVEL": "debug"
+             *     }
+             */
+            env?: {
+                [key: string]: string;
+            };
+            /**
+             * Secret Env
+             * @default {}
+             * @example {
+             *       "DB_PASSWORD": "correct-horse"
+             *     }
+             */
+            secret_env?: {
+                [key: string]: string;
+            };
+            /**
+             * Unset
+             * @default []
+             */
+            unset?: string[];
+        };
+        /**
+         * EnvUpdate
+         * @description The deployment that applies the variables, or null if they were stored for the application's next start.
+         */
+        EnvUpdate: {
+            run: components["schemas"]["RunAccepted"] | null;
+        };
+        /**
+         * EnvVar
+         * @description An environment variable. `{secret}` in `value` is replaced with the stored secret that `secret` names.
+         *
+         *     A variable with neither `value` nor `secret` is read by the code but not set. `required` means that the component
+         *     cannot start without it.
+         */
+        EnvVar: {
+            /** Name */
+            name: string;
+            /** Value */
+            value: string | null;
+            /** Secret */
+            secret: string | null;
+            /**
+             * Required
+             * @default false
+             */
+            required: boolean;
+        };
+        /**
+         * EventList
+         * @description List of events, oldest first.
+         */
+        EventList: {
+            /** Events */
+            events: components["schemas"]["AppEvent"][];
+        };
+        /**
+         * Evidence
+         * @description The source of an analysis fact. `fact` is `component`, `component.field` or `from->to`.
+         */
+        Evidence: {
+            /** Fact */
+            fact: string;
+            /** Value */
+            value: string;
+            /** File */
+            file: string;
+            /** Line */
+            line: number | null;
+            /**
+             * Confidence
+             * @default 1
+             */
+            confidence: number;
+            /**
+             * Detector
+             * @default
+             */
+            detector: string;
+        };
+        /**
+         * ExecBody
+         * @description Command as an argument vector. For shell syntax, use `["sh", "-c", "…"]`.
+         */
+        ExecBody: {
+            /**
+             * Command
+             * @example [
+             *       "python",
+             *       "manage.py",
+             *       "createsuperuser",
+             *       "--noinput"
+             *     ]
+             */
+            command: string[];
+        };
+        /**
+         * ExecResult
+         * @description Result of a command. `output` holds the last 256 KiB of stdout and stderr combined.
+         */
+        ExecResult: {
+            /** Exit Code */
+            exit_code: number;
+            /**
+             * Output
+             * @default
+             * @example No migrations to apply.
+             */
+            output: string;
+        };
+        /**
+         * GitSource
+         * @description A Git repository and the part of it to deploy.
+         *
+         *     `ref` is a branch, tag or commit; empty selects the default branch. `credential` is the name of a stored secret (a
+         *     token for HTTPS, a private key for SSH), never the value. `subdir` restricts the application to a directory of the
+         *     repository.
+         */
+        GitSource: {
+            /** Url */
+            url: string;
+            /**
+             * Ref
+             * @default
+             */
+            ref: string;
+            /** Credential */
+            credential: string | null;
+            /**
+             * Subdir
+             * @default
+             */
+            subdir: string;
+        };
+        /**
+         * HealthCheck
+         * @description Readiness and liveness check of an instance. `retries` consecutive failures make it unhealthy.
+         *
+         *     The type `grpc` uses the grpc.health.v1 protocol, for one `service` or for the whole server.
+         */
+        HealthCheck: {
+            /**
+             * Type
+             * @default tcp
+             * @enum {string}
+             */
+            type: "http" | "grpc" | "tcp" | "command" | "none";
+            /**
+             * Path
+             * @default /
+             */
+            path: string;
+            /** Service */
+            service: string | null;
+            /** Port */
+            port: number | null;
+            /**
+             * Command
+             * @default []
+             */
+            command: string[];
+            /**
+             * Interval S
+             * @default 10
+             */
+            interval_s: number;
+            /**
+             * Timeout S
+             * @default 5
+             */
+            timeout_s: number;
+            /**
+             * Start Period S
+             * @default 120
+             */
+            start_period_s: number;
+            /**
+             * Retries
+             * @default 3
+             */
+            retries: number;
+        };
+        /**
+         * ImageVolumes
+         * @description Where the data of a component's image volumes is stored, if not under the component's name. Set by planning.
+         *
+         *     `owner` replaces that name in their keys. `keys` maps paths to the formerly declared volumes that replica 0 keeps.
+         */
+        ImageVolumes: {
+            /** Owner */
+            owner: string | null;
+            /**
+             * Keys
+             * @default {}
+             */
+            keys: {
+                [key: string]: string;
+            };
+        };
+        /**
+         * ImportBody
+         * @description Replacements for an application's ref and credential. The repository URL can't change.
+         */
+        ImportBody: {
+            /** Ref */
+            ref?: string | null;
+            /** Credential */
+            credential?: string | null;
+        };
+        /**
+         * Instance
+         * @description An instance as reported by its provider. `id` is the provider's ID; `address` is the internal IP address.
+         *
+         *     `undeclared_ports` are missing from its spec, but its image exposes them or it was seen listening on them.
+         *     `bridge` is the host's interface in the network of `address`, if the provider has one.
+         *     `volumes` holds the keys of the volumes that it mounts, including image volumes (see `iarnet.models.volume`).
+         *     `is_restarting` means that it does not run now, but that its platform will start it without being asked.
+         *     `notes` are for the user, and only the result of deploying the instance has any.
+         */
+        Instance: {
+            /** Name */
+            name: string;
+            /**
+             * App
+             * @example shop
+             */
+            app: string;
+            /**
+             * Component
+             * @example web
+             */
+            component: string;
+            /**
+             * Replica
+             * @default 0
+             */
+            replica: number;
+            /**
+             * Revision
+             * @default 1
+             */
+            revision: number;
+            /**
+             * Epoch
+             * @default 0
+             */
+            epoch: number;
+            /** Provider Id */
+            provider_id: string;
+            /** Spec Hash */
+            spec_hash: string;
+            /**
+             * Id
+             * @default
+             */
+            id: string;
+            /**
+             * State
+             * @enum {string}
+             */
+            state: "pending" | "created" | "running" | "exited" | "lost" | "removed";
+            /**
+             * Image
+             * @default
+             */
+            image: string;
+            /** Address */
+            address: string | null;
+            /**
+             * Bridge
+             * @default
+             */
+            bridge: string;
+            /**
+             * Ports
+             * @default []
+             */
+            ports: components["schemas"]["PortBinding"][];
+            /**
+             * Undeclared Ports
+             * @default []
+             */
+            undeclared_ports: components["schemas"]["PortBinding"][];
+            /**
+             * Volumes
+             * @default []
+             */
+            volumes: string[];
+            /** Exit Code */
+            exit_code: number | null;
+            /**
+             * Oom Killed
+             * @default false
+             */
+            oom_killed: boolean;
+            /**
+             * Is Restarting
+             * @default false
+             */
+            is_restarting: boolean;
+            /** Started At */
+            started_at: string | null;
+            /** Finished At */
+            finished_at: string | null;
+            /**
+             * Message
+             * @default
+             */
+            message: string;
+            /**
+             * Notes
+             * @default []
+             */
+            notes: string[];
+        };
+        /**
+         * InstanceList
+         * @description List of instances.
+         */
+        InstanceList: {
+            /** Instances */
+            instances: components["schemas"]["Instance"][];
+        };
+        /**
+         * InstanceSpec
+         * @description Everything that a provider needs to run one replica.
+         *
+         *     `name` is `iarnet-{app}-{component}-r{revision}-{replica}`. `aliases` are the instance's host names on the app's
+         *     network. `gateway_hosts` maps the host names that it reaches through the gateway to their address index (see
+         *     `ServedPort`). `network_size` is the peak number of concurrent instances of the app, including this one.
+         *     `secret_versions` holds the version of each secret by name, so that a rotation changes the hash. `singleton` is
+         *     set only for a platform that replaces instances by itself, which must then never run two at the same time.
+         */
+        InstanceSpec: {
+            /** Name */
+            name: string;
+            /**
+             * App
+             * @example shop
+             */
+            app: string;
+            /**
+             * Component
+             * @example web
+             */
+            component: string;
+            /**
+             * Kind
+             * @enum {string}
+             */
+            kind: "web" | "api" | "worker" | "database" | "cache" | "queue" | "job" | "static";
+            /** Owner */
+            owner: string;
+            /** Revision */
+            revision: number;
+            /** Replica */
+            replica: number;
+            /** Epoch */
+            epoch: number;
+            /** Image */
+            image: string;
+            /** Entrypoint */
+            entrypoint: string[] | null;
+            /** Command */
+            command: string[] | null;
+            /**
+             * Env
+             * @default []
+             */
+            env: components["schemas"]["EnvVar"][];
+            /**
+             * Ports
+             * @default []
+             */
+            ports: components["schemas"]["PortBinding"][];
+            /**
+             * Volumes
+             * @default []
+             */
+            volumes: components["schemas"]["Volume"][];
+            /**
+             * @default {
+             *       "keys": {}
+             *     }
+             */
+            image_volumes: components["schemas"]["ImageVolumes"];
+            /**
+             * @default {
+             *       "cpu_millis": 0,
+             *       "memory_bytes": 0,
+             *       "storage_bytes": 0,
+             *       "gpu_millis": 0
+             *     }
+             */
+            resources: components["schemas"]["Resources"];
+            health: components["schemas"]["HealthCheck"] | null;
+            /** User */
+            user: string | null;
+            /**
+             * Capabilities
+             * @default []
+             */
+            capabilities: string[];
+            /** Working Dir */
+            working_dir: string | null;
+            /**
+             * Aliases
+             * @default []
+             */
+            aliases: string[];
+            /**
+             * Gateway Hosts
+             * @default {}
+             */
+            gateway_hosts: {
+                [key: string]: number;
+            };
+            /**
+             * Network Size
+             * @default 0
+             */
+            network_size: number;
+            /**
+             * Files
+             * @default []
+             */
+            files: components["schemas"]["ContainerFile"][];
+            /**
+             * @default {
+             *       "network": "app",
+             *       "extra_hosts": {},
+             *       "dns": [],
+             *       "dns_search": [],
+             *       "dns_options": [],
+             *       "init": true,
+             *       "tty": false,
+             *       "stdin": false,
+             *       "stop_grace_period_s": 10,
+             *       "read_only": false,
+             *       "tmpfs": {},
+             *       "code_volumes": [],
+             *       "shm_bytes": 0,
+             *       "pids": 512,
+             *       "ulimits": {},
+             *       "sysctls": {},
+             *       "groups": [],
+             *       "cap_drop": [],
+             *       "oom_score": 0,
+             *       "labels": {}
+             *     }
+             */
+            container: components["schemas"]["ContainerOptions"];
+            /**
+             * Secret Versions
+             * @default {}
+             */
+            secret_versions: {
+                [key: string]: string;
+            };
+            /**
+             * Singleton
+             * @default false
+             */
+            singleton: boolean;
+        };
+        /**
+         * IrreversibleEffect
+         * @description An effect that a rollback cannot undo.
+         *
+         *     `operation` is empty if the effect already exists. `description` is a phrase for the rollback report.
+         */
+        IrreversibleEffect: {
+            /**
+             * Operation
+             * @default
+             */
+            operation: string;
+            /** Component */
+            component: string;
+            /** Description */
+            description: string;
+        };
+        /**
+         * JoinBody
+         * @description A join token, and the seconds to wait for a connection to a member.
+         */
+        JoinBody: {
+            /**
+             * Token
+             * @example iarnet1.3q2-7w
+             */
+            token: string;
+            /**
+             * Timeout S
+             * @default 15
+             */
+            timeout_s?: number;
+        };
+        /**
+         * JoinTokenBody
+         * @description How long a token is valid, for how many nodes, and whether they receive the key of the network's CA.
+         */
+        JoinTokenBody: {
+            /**
+             * Ttl S
+             * @default 3600
+             * @example 3600
+             */
+            ttl_s?: number;
+            /**
+             * Uses
+             * @default 1
+             */
+            uses?: number;
+            /**
+             * Admin
+             * @default false
+             */
+            admin?: boolean;
+        };
+        /**
+         * JoinTokenInfo
+         * @description A join token without its secret. `used_by` holds the names of the nodes that redeemed it.
+         */
+        JoinTokenInfo: {
+            /** Id */
+            id: string;
+            /** Admin */
+            admin: boolean;
+            /** Uses */
+            uses: number;
+            /** Used By */
+            used_by: string[];
+            /**
+             * Expires At
+             * Format: date-time
+             * @example 2026-12-24T18:00:00Z
+             */
+            expires_at: string;
+            /**
+             * Status
+             * @enum {string}
+             */
+            status: "active" | "used" | "expired";
+        };
+        /**
+         * JoinTokenList
+         * @description The join tokens that this node issued, until a week after their expiry.
+         */
+        JoinTokenList: {
+            /** Tokens */
+            tokens: components["schemas"]["JoinTokenInfo"][];
+        };
+        /**
+         * KeptInstance
+         * @description An instance that already matches the desired state or, unless `in_scope`, that the change leaves out.
+         */
+        KeptInstance: {
+            /** Instance */
+            instance: string;
+            /** Component */
+            component: string;
+            /** Provider Id */
+            provider_id: string;
+            /**
+             * Reason
+             * @default unchanged
+             */
+            reason: string;
+            /**
+             * In Scope
+             * @default true
+             */
+            in_scope: boolean;
+        };
+        /**
+         * LeaseList
+         * @description List of leases.
+         */
+        LeaseList: {
+            /** Leases */
+            leases: components["schemas"]["PeerLeaseStatus"][];
+        };
+        /**
+         * LeaveBody
+         * @description `force` confirms leaving although no other admin node is running.
+         */
+        LeaveBody: {
+            /**
+             * Force
+             * @default false
+             * @example false
+             */
+            force?: boolean;
+        };
+        /**
+         * LogEntry
+         * @description A log line with its component and instance.
+         */
+        LogEntry: {
+            /** Component */
+            component: string;
+            /** Instance */
+            instance: string;
+            /** Time */
+            time: string | null;
+            /**
+             * Stream
+             * @example stdout
+             */
+            stream: string;
+            /** Text */
+            text: string;
+        };
+        /**
+         * LogProblem
+         * @description Error that prevented reading an instance's logs.
+         */
+        LogProblem: {
+            /** Instance */
+            instance: string;
+            /** Code */
+            code: string;
+            /** Message */
+            message: string;
+        };
+        /**
+         * MachineCapacity
+         * @description One machine of a cluster. An instance must fit on a single machine.
+         *
+         *     Attributes:
+         *         allocatable: What remains after the requests of other workloads. Storage is not tracked per machine.
+         *         requested: The requests of this node's instances, by `{app}/{component}`.
+         */
+        MachineCapacity: {
+            allocatable: components["schemas"]["Resources"];
+            /**
+             * Requested
+             * @default {}
+             */
+            requested: {
+                [key: string]: components["schemas"]["Resources"];
+            };
+        };
+        /**
+         * MembershipProblem
+         * @description Something that needs an operator. The fields are those of an error.
+         */
+        MembershipProblem: {
+            /** Code */
+            code: string;
+            /** Message */
+            message: string;
+            /**
+             * Where
+             * @default
+             */
+            where: string;
+            /**
+             * Hint
+             * @default
+             */
+            hint: string;
+        };
+        /**
+         * MembershipStatus
+         * @description This node's identity and membership.
+         *
+         *     Attributes:
+         *         role: `none` if the node is not a member of a network.
+         *         network_id: The SHA-256 hash of the network's CA certificate, or empty.
+         *         address: The peer address that other nodes dial; empty if the node only dials out.
+         *         join_address: Where this admin node issues certificates, or empty.
+         *         connected_peers: Names of the members to which a link is open.
+         *         trust: Names and IDs of the members that may receive this node's secrets.
+         *         revoked: IDs of the revoked nodes.
+         *         revocation_version: Version of the revocation list. It grows with each revoked node.
+         */
+        MembershipStatus: {
+            /**
+             * Node Id
+             * @example 3390acb1-13b4-8e72-a9b2-6d6bc56c3f9d
+             */
+            node_id: string;
+            /** Name */
+            name: string;
+            /**
+             * Role
+             * @enum {string}
+             */
+            role: "none" | "member" | "admin";
+            /**
+             * Network Id
+             * @default
+             */
+            network_id: string;
+            /** Certificate Expires At */
+            certificate_expires_at: string | null;
+            /** Certificate Renews At */
+            certificate_renews_at: string | null;
+            /**
+             * Address
+             * @default
+             */
+            address: string;
+            /**
+             * Join Address
+             * @default
+             */
+            join_address: string;
+            /**
+             * Connected Peers
+             * @default []
+             */
+            connected_peers: string[];
+            /** Allow Remote Access */
+            allow_remote_access: boolean;
+            /** Allow */
+            allow: string[];
+            /** Deny */
+            deny: string[];
+            /**
+             * Trust
+             * @default []
+             */
+            trust: string[];
+            /**
+             * Revoked
+             * @default []
+             */
+            revoked: string[];
+            /**
+             * Revocation Version
+             * @default 0
+             */
+            revocation_version: number;
+            /**
+             * Problems
+             * @default []
+             */
+            problems: components["schemas"]["MembershipProblem"][];
+        };
+        /**
+         * MergedLog
+         * @description Merged log lines, oldest first, with at most `tail` lines per instance.
+         */
+        MergedLog: {
+            /** Lines */
+            lines: components["schemas"]["LogEntry"][];
+            /**
+             * Problems
+             * @default []
+             */
+            problems: components["schemas"]["LogProblem"][];
+        };
+        /**
+         * MissingPermission
+         * @description Operations that a platform denies. `feature` is what is unavailable as a result; empty if they are required.
+         */
+        MissingPermission: {
+            /**
+             * Resource
+             * @example deployments.apps
+             */
+            resource: string;
+            /** Verbs */
+            verbs: string[];
+            /**
+             * Scope
+             * @example in namespace default
+             */
+            scope: string;
+            /**
+             * Feature
+             * @default
+             */
+            feature: string;
+        };
+        /**
+         * NodeIdentity
+         * @description Node identity. `owner` is the `iarnet.owner` label of its resources; `temporal_ui` may be empty.
+         */
+        NodeIdentity: {
+            /** Node */
+            node: string;
+            /** Owner */
+            owner: string;
+            /** Version */
+            version: string;
+            /** Namespace */
+            namespace: string;
+            /** Task Queue */
+            task_queue: string;
+            /** Temporal Ui */
+            temporal_ui: string;
+            /**
+             * Time
+             * Format: date-time
+             * @example 2026-12-24T18:00:00Z
+             */
+            time: string;
+        };
+        /**
+         * NodeInfo
+         * @description The description that a node advertises.
+         *
+         *     `address` is the `host:port` of its peer service, or empty if it accepts no connections. `join_address` is the
+         *     `host:port` at which an admin node issues certificates. A node without remote access advertises no providers.
+         */
+        NodeInfo: {
+            /** Id */
+            id: string;
+            /** Name */
+            name: string;
+            /**
+             * Address
+             * @default
+             */
+            address: string;
+            /**
+             * Join Address
+             * @default
+             */
+            join_address: string;
+            /**
+             * Region
+             * @default default
+             */
+            region: string;
+            /**
+             * Datacenter
+             * @default dc1
+             */
+            datacenter: string;
+            /**
+             * Mode
+             * @default Slave
+             * @enum {string}
+             */
+            mode: "Master" | "Slave";
+            /**
+             * Allow Remote Access
+             * @default true
+             */
+            allow_remote_access: boolean;
+            /**
+             * Version
+             * @default
+             */
+            version: string;
+            /**
+             * @default {
+             *       "cpu_millis": 0,
+             *       "memory_bytes": 0,
+             *       "storage_bytes": 0,
+             *       "gpu_millis": 0
+             *     }
+             */
+            resources: components["schemas"]["Resources"];
+            /**
+             * @default {
+             *       "cpu": 0,
+             *       "available_memory_bytes": 0,
+             *       "active_allocations": 0
+             *     }
+             */
+            load: components["schemas"]["NodeLoad"];
+            /**
+             * Providers
+             * @default []
+             */
+            providers: components["schemas"]["AdvertisedProvider"][];
+        };
+        /**
+         * NodeLoad
+         * @description Current load of a node. The values are quantized, so that small variations cause no gossip.
+         *
+         *     `cpu` is the load average per core, capped at 1. `active_allocations` counts the leases on its providers.
+         */
+        NodeLoad: {
+            /**
+             * Cpu
+             * @default 0
+             */
+            cpu: number;
+            /**
+             * Available Memory Bytes
+             * @default 0
+             */
+            available_memory_bytes: number;
+            /**
+             * Active Allocations
+             * @default 0
+             */
+            active_allocations: number;
+        };
+        /**
+         * Operation
+         * @description One step of a plan. It runs once all operations in `after` have succeeded.
+         *
+         *     - `build` builds an image.
+         *     - `pull` pulls or transfers `image` to a provider that lacks it.
+         *     - `serve` makes the gateway listen on `serves` and route to the instances in `admits`, on a network sized for
+         *       `network_size` instances.
+         *     - `deploy` creates or adopts an instance and waits for the condition `until`.
+         *     - `ready` waits for an instance that is already deployed. Either withdraws the component's endpoints on the
+         *       unreachable providers in `supersedes` when it admits the instance.
+         *     - `commit` is a barrier: everything new is deployed before it, and what it replaces is removed after it.
+         *     - `remove` removes an instance. With `hold`, its requests wait for the replacement.
+         *     - `release` removes the app's network from a provider, along with the volumes in `volumes`.
+         */
+        Operation: {
+            /** Id */
+            id: string;
+            /**
+             * Kind
+             * @enum {string}
+             */
+            kind: "build" | "pull" | "serve" | "deploy" | "ready" | "commit" | "remove" | "release";
+            /**
+             * Component
+             * @default
+             */
+            component: string;
+            /**
+             * Provider Id
+             * @default
+             */
+            provider_id: string;
+            /**
+             * Queue
+             * @default
+             */
+            queue: string;
+            /**
+             * Instance
+             * @default
+             */
+            instance: string;
+            spec: components["schemas"]["InstanceSpec"] | null;
+            build: components["schemas"]["BuildRequest"] | null;
+            /**
+             * Image
+             * @default
+             */
+            image: string;
+            /**
+             * Until
+             * @default healthy
+             * @enum {string}
+             */
+            until: "started" | "healthy" | "completed";
+            /**
+             * Serves
+             * @default []
+             */
+            serves: components["schemas"]["ServedPort"][];
+            /**
+             * Admits
+             * @default []
+             */
+            admits: string[];
+            /**
+             * Supersedes
+             * @default []
+             */
+            supersedes: string[];
+            /**
+             * Network Size
+             * @default 0
+             */
+            network_size: number;
+            /**
+             * Hold
+             * @default false
+             */
+            hold: boolean;
+            /**
+             * Volumes
+             * @default []
+             */
+            volumes: string[];
+            /**
+             * After
+             * @default []
+             */
+            after: string[];
+            /**
+             * Reason
+             * @default
+             */
+            reason: string;
+        };
+        /**
+         * OutlierDetection
+         * @description Temporary ejection of failing instances from load balancing.
+         *
+         *     An instance that returns `after` consecutive 5xx responses receives no requests for `for_s` seconds. At most
+         *     `percent` percent of the instances are ejected at a time, because the rest must carry the load.
+         */
+        OutlierDetection: {
+            /**
+             * After
+             * @default 5
+             */
+            after: number;
+            /**
+             * For S
+             * @default 30
+             */
+            for_s: number;
+            /**
+             * Percent
+             * @default 50
+             */
+            percent: number;
+        };
+        /**
+         * OverridesPatch
+         * @description Overrides to merge; null removes a key. They take effect with the next deployment.
+         */
+        OverridesPatch: {
+            /**
+             * Values
+             * @default {}
+             */
+            values?: {
+                [key: string]: string | null;
+            };
+            /**
+             * Secrets
+             * @default {}
+             */
+            secrets?: {
+                [key: string]: string | null;
+            };
+        };
+        /**
+         * Peer
+         * @description Another node, as this node sees it.
+         *
+         *     Attributes:
+         *         verified: Whether a member of this node's network signed `info`. An unverified peer was seen through the
+         *             plaintext exchange; nothing is ever scheduled on it.
+         *         last_seen: When this node last had evidence that the peer was running.
+         *         rtt_s: The last measured round-trip time, or None if none was measured.
+         *         is_connected: Whether a link to the peer is open.
+         *         problem: A conflict or a refusal that needs an operator, with the next step; otherwise empty.
+         */
+        Peer: {
+            info: components["schemas"]["NodeInfo"];
+            /**
+             * Status
+             * @enum {string}
+             */
+            status: "alive" | "suspect" | "dead" | "left" | "revoked";
+            /**
+             * Verified
+             * @default true
+             */
+            verified: boolean;
+            /**
+             * Last Seen
+             * Format: date-time
+             * @example 2026-12-24T18:00:00Z
+             */
+            last_seen: string;
+            /** Rtt S */
+            rtt_s: number | null;
+            /**
+             * Is Connected
+             * @default false
+             */
+            is_connected: boolean;
+            /**
+             * Problem
+             * @default
+             */
+            problem: string;
+        };
+        /**
+         * PeerAddressBody
+         * @description The `host:port` of another node's peer service.
+         */
+        PeerAddressBody: {
+            /**
+             * Address
+             * @example rack-2:50051
+             */
+            address: string;
+        };
+        /**
+         * PeerForgotten
+         * @description The added `addresses` that were forgotten. A peer that is running stays listed, which `is_listed` reports.
+         */
+        PeerForgotten: {
+            /**
+             * Addresses
+             * @example [
+             *       "rack-2:50051"
+             *     ]
+             */
+            addresses: string[];
+            /** Is Listed */
+            is_listed: boolean;
+        };
+        /**
+         * PeerLeaseStatus
+         * @description A lease and what it holds.
+         *
+         *     Attributes:
+         *         volumes: Their keys, or null if the provider is unavailable.
+         *         expires_at: When an open lease ends unless its controller makes contact.
+         */
+        PeerLeaseStatus: {
+            /**
+             * Id
+             * @example shop-5d41402abc4b2a76
+             */
+            id: string;
+            scope: components["schemas"]["Scope"];
+            /**
+             * App
+             * @example shop
+             */
+            app: string;
+            /** Origin Name */
+            origin_name: string;
+            /** Controller Id */
+            controller_id: string;
+            /**
+             * Epoch
+             * @default 0
+             */
+            epoch: number;
+            /**
+             * State
+             * @default reserved
+             * @enum {string}
+             */
+            state: "reserved" | "active" | "released" | "expired" | "abandoned" | "evicted";
+            /**
+             * Created At
+             * Format: date-time
+             * @example 2026-12-24T18:00:00Z
+             */
+            created_at: string;
+            /**
+             * Renewed At
+             * Format: date-time
+             * @example 2026-12-24T18:00:00Z
+             */
+            renewed_at: string;
+            /**
+             * Is Cleaned Up
+             * @default false
+             */
+            is_cleaned_up: boolean;
+            /** Instances */
+            instances: string[];
+            resources: components["schemas"]["Resources"];
+            /** Volumes */
+            volumes: string[] | null;
+            /** Expires At */
+            expires_at: string | null;
+        };
+        /**
+         * PeerList
+         * @description The other nodes that this node knows. All text that describes a peer was written by that peer.
+         *
+         *     `added_addresses` are those that users added. `hint` says how unverified peers become members, if there are any.
+         */
+        PeerList: {
+            /** Peers */
+            peers: components["schemas"]["Peer"][];
+            /** Added Addresses */
+            added_addresses: string[];
+            /**
+             * Hint
+             * @default
+             */
+            hint: string;
+        };
+        /**
+         * Placement
+         * @description The provider assignments of all components, and the policy that produced them.
+         *
+         *     `borrowed` lists the assigned providers that belong to peers, whose owners can still refuse the work.
+         */
+        Placement: {
+            /**
+             * Assignments
+             * @default []
+             */
+            assignments: components["schemas"]["ProviderAssignment"][];
+            /**
+             * Policy
+             * @default fit
+             */
+            policy: string;
+            /**
+             * Borrowed
+             * @default []
+             */
+            borrowed: string[];
+        };
+        /**
+         * PlacementConstraints
+         * @description Restrictions on where a component runs. An empty field restricts nothing.
+         *
+         *     A provider must be one of `providers`, be in one of `regions`, and have all `labels`. `spread` distributes the
+         *     replicas evenly over the nodes of the eligible providers.
+         */
+        PlacementConstraints: {
+            /**
+             * Providers
+             * @default []
+             */
+            providers: string[];
+            /**
+             * Regions
+             * @default []
+             */
+            regions: string[];
+            /**
+             * Labels
+             * @default {}
+             */
+            labels: {
+                [key: string]: string;
+            };
+            /**
+             * Spread
+             * @default false
+             */
+            spread: boolean;
+        };
+        /**
+         * PlacementExplanation
+         * @description A component's latest placement decision and the deployment that made it.
+         */
+        PlacementExplanation: {
+            /** Deployment Id */
+            deployment_id: string;
+            assignment: components["schemas"]["ProviderAssignment"];
+        };
+        /**
+         * Plan
+         * @description The operations of a change, as printed by `iarnet plan`.
+         *
+         *     `notes` are for the user to review first. `irreversible_effects` would remain after a rollback. Each entry of
+         *     `batches` lists operations that run in a single activity. `commit` is the revision's Git commit. A preview also
+         *     has the `warnings` of that commit's analysis. `entry_providers` names, for each published component, the provider
+         *     whose host is its address.
+         */
+        Plan: {
+            /**
+             * App
+             * @example shop
+             */
+            app: string;
+            /** Revision */
+            revision: number;
+            /**
+             * Commit
+             * @default
+             */
+            commit: string;
+            /**
+             * Previous Revision
+             * @default 0
+             */
+            previous_revision: number;
+            /**
+             * Cause
+             * @enum {string}
+             */
+            cause: "deploy" | "heal" | "scale" | "migrate" | "rollback" | "retry" | "recover" | "stop" | "start" | "restart" | "delete" | "configure";
+            /**
+             * Operations
+             * @default []
+             */
+            operations: components["schemas"]["Operation"][];
+            /**
+             * Kept
+             * @default []
+             */
+            kept: components["schemas"]["KeptInstance"][];
+            /**
+             * @default {
+             *       "assignments": [],
+             *       "policy": "fit",
+             *       "borrowed": []
+             *     }
+             */
+            placement: components["schemas"]["Placement"];
+            /**
+             * Entry Providers
+             * @default {}
+             */
+            entry_providers: {
+                [key: string]: string;
+            };
+            /**
+             * Notes
+             * @default []
+             */
+            notes: string[];
+            /**
+             * Warnings
+             * @default []
+             */
+            warnings: components["schemas"]["AnalysisWarning"][];
+            /**
+             * Irreversible Effects
+             * @default []
+             */
+            irreversible_effects: components["schemas"]["IrreversibleEffect"][];
+            /**
+             * Batches
+             * @default []
+             */
+            batches: string[][];
+        };
+        /**
+         * Port
+         * @description A port that a component listens on.
+         *
+         *     `publish` exposes it outside the app's network. `auto` allocates a free host port and keeps it. `prefer` uses
+         *     `host_port` if it is free and another port otherwise. `exact` uses `host_port` or fails. `host_ip` limits a
+         *     published port to one address of the host.
+         */
+        Port: {
+            /** Port */
+            port: number;
+            /**
+             * Protocol
+             * @default http
+             * @enum {string}
+             */
+            protocol: "http" | "grpc" | "websocket" | "tcp" | "udp";
+            /**
+             * Publish
+             * @default no
+             * @enum {string}
+             */
+            publish: "no" | "auto" | "prefer" | "exact";
+            /** Host Port */
+            host_port: number | null;
+            /** Host Ip */
+            host_ip: string | null;
+        };
+        /**
+         * PortBinding
+         * @description A container port. `host_port` is set if it is published, and `host_ip` if only on one address.
+         */
+        PortBinding: {
+            /** Port */
+            port: number;
+            /**
+             * Protocol
+             * @default tcp
+             * @enum {string}
+             */
+            protocol: "tcp" | "udp";
+            /** Host Port */
+            host_port: number | null;
+            /** Host Ip */
+            host_ip: string | null;
+        };
+        /**
+         * ProviderAdded
+         * @description A registered provider and the result of its first health check.
+         */
+        ProviderAdded: {
+            /**
+             * Id
+             * @example rack-2
+             */
+            id: string;
+            health: components["schemas"]["ProviderHealth"];
+        };
+        /**
+         * ProviderAssignment
+         * @description The providers chosen for a component, with all scores and rejections.
+         *
+         *     `provider_id` runs the first replica. `replica_providers` has the provider of each replica, and is empty if they
+         *     all run on `provider_id`.
+         */
+        ProviderAssignment: {
+            /**
+             * Component
+             * @example web
+             */
+            component: string;
+            /** Provider Id */
+            provider_id: string;
+            /**
+             * Replica Providers
+             * @default []
+             */
+            replica_providers: string[];
+            /**
+             * Scores
+             * @default []
+             */
+            scores: components["schemas"]["ProviderScore"][];
+            /**
+             * Rejections
+             * @default []
+             */
+            rejections: components["schemas"]["ProviderRejection"][];
+            /**
+             * Reason
+             * @default
+             */
+            reason: string;
+        };
+        /**
+         * ProviderCapabilities
+         * @description The features that a provider supports. The protocols are those of `iarnet.providers.base`.
+         *
+         *     Attributes:
+         *         publish_ports: It implements `HostPorts`.
+         *         image_store: It implements `ImageStore`.
+         *         image_delivery: How the node's images reach it: by `transfer`, through a `registry`, or not at all (`none`)
+         *             because it has no registry. Unless by transfer, it implements `RegistryImages`.
+         *         app_networks: It implements `AppNetworks`.
+         *         exec: It implements `Exec`.
+         *         port_inspection: It implements `PortInspection`.
+         *         container_options: The fields of `ContainerOptions` that a component may set; null means all.
+         *         gateway: A gateway serves its instances. Requires `app_networks` and `publish_ports`.
+         *         native_services: It implements `NativeServices`: the platform's own services carry its traffic.
+         *         tunnels: Its gateway exchanges traffic with those of other providers, so an application can span them.
+         *         self_healing: The platform probes and restarts instances by itself; see `Instance.is_restarting`.
+         *         builds: It belongs to a peer that builds images for other members; see `PeerBuilds`.
+         *         host_port_range: The first and last host port that may be published, if a peer's owner sets them.
+         *         lowest_port: The lowest port that the gateway may bind.
+         */
+        ProviderCapabilities: {
+            /**
+             * Volumes
+             * @default true
+             */
+            volumes: boolean;
+            /**
+             * Publish Ports
+             * @default true
+             */
+            publish_ports: boolean;
+            /**
+             * Gpu
+             * @default false
+             */
+            gpu: boolean;
+            /**
+             * Logs
+             * @default true
+             */
+            logs: boolean;
+            /**
+             * Usage
+             * @default true
+             */
+            usage: boolean;
+            /**
+             * Image Store
+             * @default true
+             */
+            image_store: boolean;
+            /**
+             * Image Delivery
+             * @default transfer
+             * @enum {string}
+             */
+            image_delivery: "transfer" | "registry" | "none";
+            /**
+             * App Networks
+             * @default true
+             */
+            app_networks: boolean;
+            /**
+             * Exec
+             * @default true
+             */
+            exec: boolean;
+            /**
+             * Port Inspection
+             * @default true
+             */
+            port_inspection: boolean;
+            /** Container Options */
+            container_options: string[] | null;
+            /**
+             * Gateway
+             * @default false
+             */
+            gateway: boolean;
+            /**
+             * Native Services
+             * @default false
+             */
+            native_services: boolean;
+            /**
+             * Tunnels
+             * @default false
+             */
+            tunnels: boolean;
+            /**
+             * Self Healing
+             * @default false
+             */
+            self_healing: boolean;
+            /**
+             * Builds
+             * @default false
+             */
+            builds: boolean;
+            /** Host Port Range */
+            host_port_range: [
+                number,
+                number
+            ] | null;
+            /**
+             * Lowest Port
+             * @default 1
+             */
+            lowest_port: number;
+            /**
+             * Fencing
+             * @default node
+             * @enum {string}
+             */
+            fencing: "strong" | "node" | "none";
+        };
+        /**
+         * ProviderDriftReport
+         * @description The drift found on one provider. `problem` is set if the provider could not be inspected.
+         */
+        ProviderDriftReport: {
+            /**
+             * Provider Id
+             * @example local-docker
+             */
+            provider_id: string;
+            /**
+             * Findings
+             * @default []
+             */
+            findings: components["schemas"]["DriftFinding"][];
+            /**
+             * Problem
+             * @default
+             */
+            problem: string;
+            /**
+             * Hint
+             * @default
+             */
+            hint: string;
+        };
+        /**
+         * ProviderHealth
+         * @description Result of a provider's connectivity check. `problem` and `hint` are set if it is unreachable.
+         *
+         *     Permissions are checked only when a provider is added or tested.
+         */
+        ProviderHealth: {
+            /** Reachable */
+            reachable: boolean;
+            /**
+             * Latency S
+             * @default 0
+             */
+            latency_s: number;
+            /**
+             * Version
+             * @default
+             * @example 27.3.1
+             */
+            version: string;
+            /**
+             * Problem
+             * @default
+             */
+            problem: string;
+            /**
+             * Hint
+             * @default
+             */
+            hint: string;
+            /**
+             * Missing Permissions
+             * @default []
+             */
+            missing_permissions: components["schemas"]["MissingPermission"][];
+        };
+        /**
+         * ProviderInfo
+         * @description Identity of a provider.
+         *
+         *     Attributes:
+         *         home: The node that is connected to it; its activities run on that node's task queue.
+         *         node_id: For a peer's provider, the ID of that peer. Empty otherwise.
+         *         remote_id: For a peer's provider, its ID on that peer. Empty otherwise.
+         *         region: The region of the node that owns it, if one is configured.
+         *         trusted_with_secrets: Whether instances that use secrets may run on it.
+         */
+        ProviderInfo: {
+            /** Id */
+            id: string;
+            /** Name */
+            name: string;
+            /**
+             * Type
+             * @enum {string}
+             */
+            type: "docker" | "kubernetes" | "process" | "vm" | "peer" | "memory";
+            /**
+             * Origin
+             * @default internal
+             * @enum {string}
+             */
+            origin: "internal" | "external" | "discovered";
+            /**
+             * Host
+             * @default localhost
+             */
+            host: string;
+            /**
+             * Port
+             * @default 0
+             */
+            port: number;
+            /**
+             * Home
+             * @default
+             */
+            home: string;
+            /**
+             * Node Id
+             * @default
+             */
+            node_id: string;
+            /**
+             * Remote Id
+             * @default
+             */
+            remote_id: string;
+            /**
+             * Region
+             * @default
+             */
+            region: string;
+            /**
+             * Trusted With Secrets
+             * @default true
+             */
+            trusted_with_secrets: boolean;
+            /**
+             * Architecture
+             * @default amd64
+             */
+            architecture: string;
+            /**
+             * Labels
+             * @default {}
+             */
+            labels: {
+                [key: string]: string;
+            };
+            /**
+             * @default {
+             *       "volumes": true,
+             *       "publish_ports": true,
+             *       "gpu": false,
+             *       "logs": true,
+             *       "usage": true,
+             *       "image_store": true,
+             *       "image_delivery": "transfer",
+             *       "app_networks": true,
+             *       "exec": true,
+             *       "port_inspection": true,
+             *       "gateway": false,
+             *       "native_services": false,
+             *       "tunnels": false,
+             *       "self_healing": false,
+             *       "builds": false,
+             *       "lowest_port": 1,
+             *       "fencing": "node"
+             *     }
+             */
+            capabilities: components["schemas"]["ProviderCapabilities"];
+        };
+        /**
+         * ProviderLimits
+         * @description The most that all applications together may reserve on a provider, in the units of `Resources`.
+         *
+         *     Null means no limit.
+         */
+        ProviderLimits: {
+            /**
+             * Cpu Millis
+             * @example 4000
+             */
+            cpu_millis: number | null;
+            /**
+             * Memory Bytes
+             * @example 8589934592
+             */
+            memory_bytes: number | null;
+            /** Storage Bytes */
+            storage_bytes: number | null;
+            /** Gpu Millis */
+            gpu_millis: number | null;
+        };
+        /**
+         * ProviderList
+         * @description The state of all `providers`, the `registrations` that users added, and the providers `discovered` on peers.
+         */
+        ProviderList: {
+            /** Providers */
+            providers: components["schemas"]["ProviderState"][];
+            /** Registrations */
+            registrations: components["schemas"]["ProviderRegistration"][];
+            /** Discovered */
+            discovered: components["schemas"]["DiscoveredProvider"][];
+        };
+        /**
+         * ProviderRegistration
+         * @description Connection details of a provider. It is stored with the names of secrets, never with their values.
+         *
+         *     For Docker, use `tcp://host:2376` with `config.ca_cert`, `config.client_cert` and the secret `client_key`, or
+         *     `ssh://user@host` with the secret `ssh_key`. For Kubernetes, use the secret `kubeconfig`, or `https://host:6443`
+         *     with the secret `token`, or `config.in_cluster`. A credential that is submitted in `config` is moved to a secret.
+         */
+        ProviderRegistration: {
+            /**
+             * Id
+             * @example rack-2
+             */
+            id: string;
+            /** Name */
+            name: string;
+            /**
+             * Type
+             * @enum {string}
+             */
+            type: "docker" | "kubernetes" | "process" | "vm" | "peer" | "memory";
+            /**
+             * Url
+             * @default
+             * @example ssh://me@rack-2
+             */
+            url: string;
+            /**
+             * Origin
+             * @default external
+             * @enum {string}
+             */
+            origin: "internal" | "external" | "discovered";
+            /**
+             * Config
+             * @default {}
+             */
+            config: {
+                [key: string]: string;
+            };
+            /**
+             * Secrets
+             * @default {}
+             */
+            secrets: {
+                [key: string]: string;
+            };
+            /**
+             * Labels
+             * @default {}
+             */
+            labels: {
+                [key: string]: string;
+            };
+            limits: components["schemas"]["ProviderLimits"] | null;
+        };
+        /**
+         * ProviderRejection
+         * @description Why a filter excluded a provider.
+         */
+        ProviderRejection: {
+            /** Provider Id */
+            provider_id: string;
+            /** Filter */
+            filter: string;
+            /** Reason */
+            reason: string;
+        };
+        /**
+         * ProviderScore
+         * @description A provider's score. `total` is the sum of `parts`, which maps each scorer to its weighted value.
+         *
+         *     Values range from 0 to 1 before weighting.
+         */
+        ProviderScore: {
+            /** Provider Id */
+            provider_id: string;
+            /** Total */
+            total: number;
+            /** Parts */
+            parts: {
+                [key: string]: number;
+            };
+        };
+        /**
+         * ProviderState
+         * @description The last observed state of a provider, which is the input to placement.
+         *
+         *     `capacity` is the share that applications may use, after `limits` and the system reserve. `reserved` is the sum of
+         *     its leases. `managed_usage` is the measured usage of the instances that IARNet manages. With `is_advertised`, the
+         *     state comes from gossip: the provider is a peer's, this node has nothing on it, and nothing monitors it.
+         */
+        ProviderState: {
+            info: components["schemas"]["ProviderInfo"];
+            /**
+             * Status
+             * @enum {string}
+             */
+            status: "active" | "unreachable" | "draining";
+            capacity: components["schemas"]["Capacity"];
+            /** @default {} */
+            limits: components["schemas"]["ProviderLimits"];
+            /**
+             * @default {
+             *       "cpu_millis": 0,
+             *       "memory_bytes": 0,
+             *       "storage_bytes": 0,
+             *       "gpu_millis": 0
+             *     }
+             */
+            reserved: components["schemas"]["Resources"];
+            /**
+             * @default {
+             *       "cpu_millis": 0,
+             *       "memory_bytes": 0,
+             *       "storage_bytes": 0,
+             *       "gpu_millis": 0
+             *     }
+             */
+            managed_usage: components["schemas"]["Resources"];
+            health: components["schemas"]["ProviderHealth"];
+            /**
+             * Seen At
+             * Format: date-time
+             * @example 2026-12-24T18:00:00Z
+             */
+            seen_at: string;
+            /**
+             * Is Advertised
+             * @default false
+             */
+            is_advertised: boolean;
+        };
+        /**
+         * RecentTraffic
+         * @description Traffic rates and latencies over the last `over_s` seconds. Latencies are null without responses.
+         *
+         *     A TCP connection counts as one request and has no latency. `error_share` ranges from 0 to 1.
+         */
+        RecentTraffic: {
+            /** Over S */
+            over_s: number;
+            /** Requests Per S */
+            requests_per_s: number;
+            /** Error Share */
+            error_share: number | null;
+            /**
+             * Received Bytes Per S
+             * @default 0
+             */
+            received_bytes_per_s: number;
+            /**
+             * Sent Bytes Per S
+             * @default 0
+             */
+            sent_bytes_per_s: number;
+            /** Mean S */
+            mean_s: number | null;
+            /** P50 S */
+            p50_s: number | null;
+            /** P95 S */
+            p95_s: number | null;
+            /** P99 S */
+            p99_s: number | null;
+        };
+        /**
+         * ReconcileBody
+         * @description Reconciliation request.
+         *
+         *     An empty `provider_id` selects all providers. `remove_volumes` also removes the volumes of deleted applications.
+         */
+        ReconcileBody: {
+            /**
+             * Provider Id
+             * @default
+             * @example rack-2
+             */
+            provider_id?: string;
+            /**
+             * Remove Volumes
+             * @default false
+             */
+            remove_volumes?: boolean;
+        };
+        /**
+         * ReconciliationView
+         * @description One drift report per provider.
+         */
+        ReconciliationView: {
+            /** Providers */
+            providers: components["schemas"]["ProviderDriftReport"][];
+        };
+        /**
+         * RegistryList
+         * @description The registries for which credentials are stored.
+         */
+        RegistryList: {
+            /** Registries */
+            registries: components["schemas"]["RegistryLogin"][];
+        };
+        /**
+         * RegistryLogin
+         * @description A registry for which a credential is stored.
+         */
+        RegistryLogin: {
+            /**
+             * Registry
+             * @example registry.example.com:5000
+             */
+            registry: string;
+            /**
+             * Username
+             * @example ada
+             */
+            username: string;
+        };
+        /**
+         * RegistryLoginBody
+         * @description A credential. `password` may be an access token. Unless `verify` is false, the registry must accept it.
+         */
+        RegistryLoginBody: {
+            /**
+             * Username
+             * @example ada
+             */
+            username: string;
+            /**
+             * Password
+             * @example correct-horse-battery
+             */
+            password: string;
+            /**
+             * Verify
+             * @default true
+             */
+            verify?: boolean;
+        };
+        /**
+         * RemoteAccessBody
+         * @description Whether other nodes may use this node's providers.
+         */
+        RemoteAccessBody: {
+            /**
+             * Allow Remote Access
+             * @example true
+             */
+            allow_remote_access: boolean;
+        };
+        /**
+         * ReplayBody
+         * @description Run to replay. `run_id` defaults to the latest run.
+         */
+        ReplayBody: {
+            /**
+             * Workflow Id
+             * @example change.shop
+             */
+            workflow_id: string;
+            /** Run Id */
+            run_id?: string | null;
+        };
+        /**
+         * ReplayReport
+         * @description Result of replaying a workflow history against the current code. `difference` describes any mismatch.
+         */
+        ReplayReport: {
+            /**
+             * Workflow Id
+             * @example change.shop
+             */
+            workflow_id: string;
+            /** Run Id */
+            run_id: string;
+            /** Same */
+            same: boolean;
+            /**
+             * Difference
+             * @default
+             */
+            difference: string;
+        };
+        /**
+         * Resources
+         * @description CPU in thousandths of a core, memory and storage in bytes, GPU in thousandths of a device.
+         */
+        Resources: {
+            /**
+             * Cpu Millis
+             * @default 0
+             * @example 1500
+             */
+            cpu_millis: number;
+            /**
+             * Memory Bytes
+             * @default 0
+             * @example 536870912
+             */
+            memory_bytes: number;
+            /**
+             * Storage Bytes
+             * @default 0
+             */
+            storage_bytes: number;
+            /**
+             * Gpu Millis
+             * @default 0
+             */
+            gpu_millis: number;
+        };
+        /**
+         * RestartBody
+         * @description Component to restart; null restarts all.
+         */
+        RestartBody: {
+            /** Component */
+            component?: string | null;
+        };
+        /**
+         * RetryAccepted
+         * @description A started retry. `description` says what it repeats, which is not always a deployment of the latest commit.
+         * @example {
+         *       "description": "Retrying deployment shop.4 (deploy).",
+         *       "follow": "/api/v1/runs/change.shop/019a9f6e-5f0a-7c0e-8a57-0d7f3b1c2d4e",
+         *       "run_id": "019a9f6e-5f0a-7c0e-8a57-0d7f3b1c2d4e",
+         *       "url": "http://127.0.0.1:8233/namespaces/iarnet/workflows/change.shop/019a9f6e-5f0a-7c0e-8a57-0d7f3b1c2d4e/history",
+         *       "workflow_id": "change.shop"
+         *     }
+         */
+        RetryAccepted: {
+            /** Workflow Id */
+            workflow_id: string;
+            /** Run Id */
+            run_id: string;
+            /**
+             * Url
+             * @default
+             */
+            url: string;
+            /** Follow */
+            follow: string;
+            /** Description */
+            description: string;
+        };
+        /**
+         * RetryBody
+         * @description Changes to the request that is retried. `settings`, `secrets` and the variables are merged into it.
+         */
+        RetryBody: {
+            /**
+             * Env
+             * @default {}
+             * @example {
+             *       "LOG_LEVEL": "debug"
+             *     }
+             */
+            env?: {
+                [key: string]: string;
+            };
+            /**
+             * Secret Env
+             * @default {}
+             * @example {
+             *       "DB_PASSWORD": "correct-horse"
+             *     }
+             */
+            secret_env?: {
+                [key: string]: string;
+            };
+            /**
+             * Compose Files
+             * @description Compose files to merge, in order, relative to the application's directory. Sets `COMPOSE_FILE`.
+             * @default []
+             */
+            compose_files?: string[];
+            /**
+             * Settings
+             * @default {}
+             * @example {
+             *       "web.env.GREETING": "hello"
+             *     }
+             */
+            settings?: {
+                [key: string]: string;
+            };
+            /**
+             * Secrets
+             * @default {}
+             * @example {
+             *       "web.env.API_KEY": "shop/api-key"
+             *     }
+             */
+            secrets?: {
+                [key: string]: string;
+            };
+            /**
+             * On Failure
+             * @description `auto` reuses the policy of the retried deployment.
+             * @default auto
+             * @enum {string}
+             */
+            on_failure?: "rollback" | "hold" | "auto";
+            /**
+             * Fetch
+             * @description Fetch the latest commit first. Defaults to true unless overrides are specified.
+             */
+            fetch?: boolean | null;
+            /**
+             * Orphan Volumes
+             * @description Confirm that data may be left behind. Otherwise such a run fails with `ConfirmationRequired`.
+             * @default false
+             */
+            orphan_volumes?: boolean;
+        };
+        /**
+         * RevisionList
+         * @description List of revisions, newest first.
+         */
+        RevisionList: {
+            /** Revisions */
+            revisions: components["schemas"]["RevisionView"][];
+        };
+        /**
+         * RevisionView
+         * @description A revision. `runs` is true if it is running now; `has_run` if it was ever deployed successfully.
+         */
+        RevisionView: {
+            /**
+             * App
+             * @example shop
+             */
+            app: string;
+            /** Number */
+            number: number;
+            /** Commit */
+            commit: string;
+            /** Tree */
+            tree: string;
+            /**
+             * Subdir
+             * @default
+             */
+            subdir: string;
+            /** Components */
+            components: components["schemas"]["Component"][];
+            /**
+             * Edges
+             * @default []
+             */
+            edges: components["schemas"]["Edge"][];
+            /**
+             * Images
+             * @default {}
+             */
+            images: {
+                [key: string]: string;
+            };
+            /**
+             * @default {
+             *       "values": {},
+             *       "secrets": {},
+             *       "observed": {},
+             *       "pending": []
+             *     }
+             */
+            settings: components["schemas"]["AppOverrides"];
+            /**
+             * Skipped Components
+             * @default {}
+             */
+            skipped_components: {
+                [key: string]: string;
+            };
+            /**
+             * Secret Versions
+             * @default {}
+             */
+            secret_versions: {
+                [key: string]: {
+                    [key: string]: string;
+                };
+            };
+            /** Copy Of */
+            copy_of: number | null;
+            /**
+             * Created At
+             * Format: date-time
+             * @example 2026-12-24T18:00:00Z
+             */
+            created_at: string;
+            /** Runs */
+            runs: boolean;
+            /** Has Run */
+            has_run: boolean;
+        };
+        /**
+         * RevocationBody
+         * @description The name or ID of the node to revoke.
+         */
+        RevocationBody: {
+            /**
+             * Node
+             * @example node-b
+             */
+            node: string;
+        };
+        /**
+         * RevokedNode
+         * @description The result of a revocation. `name` is empty if the node is unknown; `warnings` state what was not achieved.
+         */
+        RevokedNode: {
+            /**
+             * Id
+             * @example 3390acb1-13b4-8e72-a9b2-6d6bc56c3f9d
+             */
+            id: string;
+            /** Name */
+            name: string;
+            /** Revocation Version */
+            revocation_version: number;
+            /**
+             * Warnings
+             * @default []
+             */
+            warnings: string[];
+        };
+        /**
+         * RollbackBody
+         * @description Rollback request.
+         *
+         *     `revision` defaults to the last successful revision before the current one, or before a failed deployment that is
+         *     held.
+         */
+        RollbackBody: {
+            /** Revision */
+            revision?: number | null;
+            /**
+             * On Failure
+             * @default auto
+             * @enum {string}
+             */
+            on_failure?: "rollback" | "hold" | "auto";
+        };
+        /**
+         * RouteBackend
+         * @description The target of a route: a component of the same app, optionally restricted to one `revision`.
+         *
+         *     `port` 0 selects the component's first port. `weight` is relative to the route's other backends.
+         */
+        RouteBackend: {
+            /**
+             * Component
+             * @example web
+             */
+            component: string;
+            /**
+             * Port
+             * @default 0
+             */
+            port: number;
+            /** Revision */
+            revision: number | null;
+            /**
+             * Weight
+             * @default 100
+             */
+            weight: number;
+        };
+        /**
+         * RouteBody
+         * @description A route: requests to `component` that match all of `hosts`, `path`, `headers` and `cookies` go to `to`.
+         *
+         *     `path` is a prefix of whole segments; the other conditions match exactly. `port` 0 selects the component's first
+         *     HTTP port. A backend can be limited to one `revision`, and receives traffic in proportion to its `weight`.
+         *     `mirror` receives a copy of each request.
+         */
+        RouteBody: {
+            /**
+             * App
+             * @example shop
+             */
+            app: string;
+            /**
+             * Component
+             * @example api
+             */
+            component: string;
+            /**
+             * Port
+             * @default 0
+             */
+            port?: number;
+            /**
+             * Hosts
+             * @default []
+             */
+            hosts?: string[];
+            /**
+             * Path
+             * @default /
+             * @example /orders
+             */
+            path?: string;
+            /**
+             * Headers
+             * @default {}
+             * @example {
+             *       "x-beta": "yes"
+             *     }
+             */
+            headers?: {
+                [key: string]: string;
+            };
+            /**
+             * Cookies
+             * @default {}
+             */
+            cookies?: {
+                [key: string]: string;
+            };
+            /**
+             * To
+             * @example [
+             *       {
+             *         "component": "api",
+             *         "weight": 90
+             *       },
+             *       {
+             *         "component": "api-next",
+             *         "weight": 10
+             *       }
+             *     ]
+             */
+            to: components["schemas"]["RouteBackendInput"][];
+            /** Mirror */
+            mirror?: string | null;
+            /**
+             * Timeout S
+             * @description Request timeout in seconds; null disables it.
+             */
+            timeout_s?: number | null;
+            /**
+             * Retries
+             * @description Maximum retries of a request that reached no backend; null retries for up to 30 s.
+             */
+            retries?: number | null;
+        };
+        /**
+         * RouteList
+         * @description List of routes.
+         */
+        RouteList: {
+            /** Routes */
+            routes: components["schemas"]["RouteView"][];
+        };
+        /**
+         * RouteView
+         * @description Status of a route.
+         *
+         *     Deployments create a `derived` route for every port that the gateway serves; users add the others. `inside` is the
+         *     address that other components call, `listens` is the gateway's listener for it, and `published` is the public
+         *     address. All three are empty while the component is not served. `notes` explain which parts are skipped or
+         *     unreachable.
+         *
+         *     Derived routes have their component's `limits` and `ejection`; `full` lists the limits currently reached, and
+         *     `refused_total` counts the resulting rejections. `traffic` is set for user-defined routes that have had traffic,
+         *     which also counts toward the component.
+         */
+        RouteView: {
+            /**
+             * Id
+             * @example orders-canary
+             * @example shop/api/8080/tcp
+             */
+            id: string;
+            /**
+             * App
+             * @example shop
+             */
+            app: string;
+            /**
+             * Component
+             * @example web
+             */
+            component: string;
+            /** Port */
+            port: number;
+            /** Protocol */
+            protocol: ("http" | "grpc" | "websocket" | "tcp" | "udp") | null;
+            /** Derived */
+            derived: boolean;
+            /**
+             * Hosts
+             * @default []
+             */
+            hosts: string[];
+            /**
+             * Path
+             * @default
+             */
+            path: string;
+            /**
+             * Headers
+             * @default {}
+             */
+            headers: {
+                [key: string]: string;
+            };
+            /**
+             * Cookies
+             * @default {}
+             */
+            cookies: {
+                [key: string]: string;
+            };
+            /** To */
+            to: components["schemas"]["RouteBackend"][];
+            /** Mirror */
+            mirror: string | null;
+            /** Timeout S */
+            timeout_s: number | null;
+            /** Retries */
+            retries: number | null;
+            /**
+             * Provider Id
+             * @default
+             */
+            provider_id: string;
+            /**
+             * Inside
+             * @default
+             * @example api:8080
+             */
+            inside: string;
+            /**
+             * Listens
+             * @default
+             * @example 10.210.8.1:8080
+             */
+            listens: string;
+            /**
+             * Published
+             * @default
+             * @example localhost:20000
+             */
+            published: string;
+            limits: components["schemas"]["CircuitBreakerLimits"] | null;
+            ejection: components["schemas"]["OutlierDetection"] | null;
+            /**
+             * Full
+             * @default []
+             * @example [
+             *       "requests"
+             *     ]
+             */
+            full: string[];
+            /** Refused Total */
+            refused_total: number | null;
+            /**
+             * Notes
+             * @default []
+             */
+            notes: string[];
+            traffic: components["schemas"]["RecentTraffic"] | null;
+        };
+        /**
+         * RunAccepted
+         * @description A started run. `url` opens it in the Temporal web UI; `follow` is the API path of its progress.
+         * @example {
+         *       "follow": "/api/v1/runs/change.shop/019a9f6e-5f0a-7c0e-8a57-0d7f3b1c2d4e",
+         *       "run_id": "019a9f6e-5f0a-7c0e-8a57-0d7f3b1c2d4e",
+         *       "url": "http://127.0.0.1:8233/namespaces/iarnet/workflows/change.shop/019a9f6e-5f0a-7c0e-8a57-0d7f3b1c2d4e/history",
+         *       "workflow_id": "change.shop"
+         *     }
+         */
+        RunAccepted: {
+            /** Workflow Id */
+            workflow_id: string;
+            /** Run Id */
+            run_id: string;
+            /**
+             * Url
+             * @default
+             */
+            url: string;
+            /** Follow */
+            follow: string;
+        };
+        /**
+         * ScaleBody
+         * @description Replica counts by component.
+         */
+        ScaleBody: {
+            /**
+             * Replicas
+             * @example {
+             *       "web": 3
+             *     }
+             */
+            replicas: {
+                [key: string]: number;
+            };
+        };
+        /**
+         * Scope
+         * @description The part of a provider that holds the applications of one origin: the node that first deployed them.
+         *
+         *     With `is_local`, the owner itself is the origin, and another node has adopted some of its applications.
+         */
+        Scope: {
+            /** Origin Id */
+            origin_id: string;
+            /** Provider Id */
+            provider_id: string;
+            /**
+             * Is Local
+             * @default false
+             */
+            is_local: boolean;
+        };
+        /**
+         * SecretBody
+         * @description Value of a secret.
+         */
+        SecretBody: {
+            /**
+             * Value
+             * @example correct-horse
+             */
+            value: string;
+        };
+        /**
+         * SecretNames
+         * @description List of secret names.
+         */
+        SecretNames: {
+            /**
+             * Names
+             * @example [
+             *       "shop/api-key"
+             *     ]
+             */
+            names: string[];
+        };
+        /**
+         * ServedPort
+         * @description A component port that is reached through the gateway.
+         *
+         *     `host_port` publishes it on the provider's host, at `host_ip` if that is set. `address_index` selects the
+         *     component's own service address in the app's network. `health` is the gateway's active health check, if any.
+         *     `limits` and `ejection` come from the component.
+         */
+        ServedPort: {
+            /**
+             * Component
+             * @example web
+             */
+            component: string;
+            /** Port */
+            port: number;
+            /**
+             * Protocol
+             * @default http
+             * @enum {string}
+             */
+            protocol: "http" | "grpc" | "websocket" | "tcp" | "udp";
+            /** Host Port */
+            host_port: number | null;
+            /** Host Ip */
+            host_ip: string | null;
+            /**
+             * Address Index
+             * @default 0
+             */
+            address_index: number;
+            health: components["schemas"]["HealthCheck"] | null;
+            limits: components["schemas"]["CircuitBreakerLimits"] | null;
+            ejection: components["schemas"]["OutlierDetection"] | null;
+        };
+        /**
+         * StoredSecret
+         * @description A stored secret. `outdated_apps` run with an earlier value until their next deployment.
+         */
+        StoredSecret: {
+            /**
+             * Name
+             * @example shop/api-key
+             */
+            name: string;
+            /**
+             * Outdated Apps
+             * @example [
+             *       "shop"
+             *     ]
+             */
+            outdated_apps: string[];
+        };
+        /**
+         * Topology
+         * @description The network as seen from the node `observer`, which has a link to each live peer.
+         */
+        Topology: {
+            /** Observer */
+            observer: string;
+            /** Nodes */
+            nodes: components["schemas"]["TopologyNode"][];
+            /** Links */
+            links: components["schemas"]["TopologyLink"][];
+        };
+        /**
+         * TopologyLink
+         * @description The path between two nodes, by ID. `rtt_s` is the last measured round-trip time, or null.
+         */
+        TopologyLink: {
+            /** Source */
+            source: string;
+            /** Target */
+            target: string;
+            /** Is Connected */
+            is_connected: boolean;
+            /**
+             * Rtt S
+             * @example 0.0014
+             */
+            rtt_s: number | null;
+        };
+        /**
+         * TopologyNode
+         * @description A node of the topology.
+         */
+        TopologyNode: {
+            /** Id */
+            id: string;
+            /**
+             * Name
+             * @example rack-2
+             */
+            name: string;
+            /** Address */
+            address: string;
+            /** Region */
+            region: string;
+            /** Datacenter */
+            datacenter: string;
+            /**
+             * Status
+             * @enum {string}
+             */
+            status: "alive" | "suspect" | "dead" | "left" | "revoked";
+            /** Verified */
+            verified: boolean;
+        };
+        /**
+         * Ulimit
+         * @description Soft and hard value of a ulimit. -1 means unlimited.
+         */
+        Ulimit: {
+            /** Soft */
+            soft: number;
+            /** Hard */
+            hard: number;
+        };
+        /**
+         * Variable
+         * @description An environment variable. `component` is null for an application variable, and `value` is null for a secret.
+         *
+         *     `state` compares it with the current revision: `pending` if the next deployment sets or changes it, and `removing`
+         *     if the next deployment removes it.
+         */
+        Variable: {
+            /**
+             * Name
+             * @example LOG_LEVEL
+             */
+            name: string;
+            /** Component */
+            component: string | null;
+            /**
+             * Value
+             * @example debug
+             */
+            value: string | null;
+            /** Secret */
+            secret: boolean;
+            /**
+             * State
+             * @enum {string}
+             */
+            state: "applied" | "pending" | "removing";
+        };
+        /**
+         * VariableList
+         * @description List of an application's variables.
+         */
+        VariableList: {
+            /** Variables */
+            variables: components["schemas"]["Variable"][];
+        };
+        /**
+         * VariablesBody
+         * @description Application variables. The values in `secret_env` are stored encrypted and never returned.
+         */
+        VariablesBody: {
+            /**
+             * Env
+             * @default {}
+             * @example {
+             *       "LOG_LEVEL": "debug"
+             *     }
+             */
+            env?: {
+                [key: string]: string;
+            };
+            /**
+             * Secret Env
+             * @default {}
+             * @example {
+             *       "DB_PASSWORD": "correct-horse"
+             *     }
+             */
+            secret_env?: {
+                [key: string]: string;
+            };
+            /**
+             * Compose Files
+             * @description Compose files to merge, in order, relative to the application's directory. Sets `COMPOSE_FILE`.
+             * @default []
+             */
+            compose_files?: string[];
+        };
+        /**
+         * Volume
+         * @description A named directory that outlives its instances.
+         *
+         *     `name` is unique within the component. `owner_component` is set if the volume belongs to another component.
+         *
+         *     `seed` is set if the volume replaces a writable bind mount: the image's directory or single file at `path` is
+         *     merged into it before an instance starts. With `concurrent`, an instance and its successor may use it at the same
+         *     time. Planning sets `key` if the data is stored under an earlier name (see `iarnet.models.volume`).
+         */
+        Volume: {
+            /**
+             * Name
+             * @example web
+             */
+            name: string;
+            /** Path */
+            path: string;
+            /**
+             * Read Only
+             * @default false
+             */
+            read_only: boolean;
+            /** Owner Component */
+            owner_component: string | null;
+            /** Seed */
+            seed: ("directory" | "file") | null;
+            /**
+             * Concurrent
+             * @default false
+             */
+            concurrent: boolean;
+            /** Key */
+            key: string | null;
+        };
+        /**
+         * VolumeList
+         * @description List of volumes.
+         */
+        VolumeList: {
+            /** Volumes */
+            volumes: components["schemas"]["VolumeView"][];
+        };
+        /**
+         * VolumeView
+         * @description A volume on a provider.
+         *
+         *     - `in-use`: an instance mounts it.
+         *     - `idle`: no instance mounts it now, but the application will when it starts.
+         *     - `orphaned`: its application, component, replica or mount no longer exists.
+         */
+        VolumeView: {
+            /**
+             * Name
+             * @description `APP/COMPONENT/VOLUME`.
+             * @example shop/db/data
+             */
+            name: string;
+            /**
+             * App
+             * @example shop
+             */
+            app: string;
+            /**
+             * Component
+             * @example db
+             */
+            component: string;
+            /**
+             * Provider Id
+             * @example local-docker
+             */
+            provider_id: string;
+            /**
+             * State
+             * @enum {string}
+             */
+            state: "in-use" | "idle" | "orphaned";
+            /**
+             * Size Bytes
+             * @description Null if the provider did not report it.
+             */
+            size_bytes: number | null;
+        };
+        /**
+         * NodeHealth
+         * @description Status of the node and of each dependency.
+         */
+        api__routes__health__NodeHealth: {
+            /**
+             * Status
+             * @enum {string}
+             */
+            status: "ok" | "degraded";
+            /**
+             * Checks
+             * @example {
+             *       "store": "ok",
+             *       "temporal": "ok"
+             *     }
+             */
+            checks: {
+                [key: string]: "ok" | "unreachable";
+            };
+        };
+        /**
+         * NodeHealth
+         * @description Result of probing a node now.
+         *
+         *     `status`, `active_allocations` and `load` are the last known values. If the node did not answer,
+         *     `response_time_ms` is null and `problem` says why.
+         */
+        api__views__peers__NodeHealth: {
+            /** Id */
+            id: string;
+            /**
+             * Name
+             * @example rack-2
+             */
+            name: string;
+            /**
+             * Status
+             * @enum {string}
+             */
+            status: "alive" | "suspect" | "dead" | "left" | "revoked";
+            /** Reachable */
+            reachable: boolean;
+            /**
+             * Response Time Ms
+             * @example 1.4
+             */
+            response_time_ms: number | null;
+            /** Active Allocations */
+            active_allocations: number;
+            load: components["schemas"]["NodeLoad"];
+            /**
+             * Problem
+             * @default
+             */
+            problem: string;
+            /**
+             * Hint
+             * @default
+             */
+            hint: string;
+        };
+        /**
+         * ProblemDetails
+         * @description Error response. `code` is stable, `where` names the affected object, `log` is the log tail of a failure.
+         */
+        ProblemDetails: {
+            /**
+             * Type
+             * @example urn:iarnet:error:NotFound
+             */
+            type: string;
+            /**
+             * Title
+             * @example Not Found
+             */
+            title: string;
+            /**
+             * Status
+             * @example 404
+             */
+            status: number;
+            /**
+             * Detail
+             * @example Application 'shop' not found.
+             */
+            detail: string;
+            /**
+             * Code
+             * @example NotFound
+             */
+            code: string;
+            /**
+             * Hint
+             * @default
+             */
+            hint: string;
+            /**
+             * Where
+             * @default
+             */
+            where: string;
+            /**
+             * Component
+             * @default
+             */
+            component: string;
+            /**
+             * Log
+             * @default []
+             */
+            log: string[];
+        };
+        /**
+         * RouteBackend
+         * @description The target of a route: a component of the same app, optionally restricted to one `revision`.
+         *
+         *     `port` 0 selects the component's first port. `weight` is relative to the route's other backends.
+         */
+        RouteBackendInput: {
+            /**
+             * Component
+             * @example web
+             */
+            component: string;
+            /**
+             * Port
+             * @default 0
+             */
+            port?: number;
+            /** Revision */
+            revision?: number | null;
+            /**
+             * Weight
+             * @default 100
+             */
+            weight?: number;
+        };
+        /**
+         * ProviderRegistration
+         * @description Connection details of a provider. It is stored with the names of secrets, never with their values.
+         *
+         *     For Docker, use `tcp://host:2376` with `config.ca_cert`, `config.client_cert` and the secret `client_key`, or
+         *     `ssh://user@host` with the secret `ssh_key`. For Kubernetes, use the secret `kubeconfig`, or `https://host:6443`
+         *     with the secret `token`, or `config.in_cluster`. A credential that is submitted in `config` is moved to a secret.
+         */
+        ProviderRegistrationInput: {
+            /**
+             * Id
+             * @example rack-2
+             */
+            id: string;
+            /** Name */
+            name: string;
+            /**
+             * Type
+             * @enum {string}
+             */
+            type: "docker" | "kubernetes" | "process" | "vm" | "peer" | "memory";
+            /**
+             * Url
+             * @default
+             * @example ssh://me@rack-2
+             */
+            url?: string;
+            /**
+             * Origin
+             * @default external
+             * @enum {string}
+             */
+            origin?: "internal" | "external" | "discovered";
+            /**
+             * Config
+             * @default {}
+             */
+            config?: {
+                [key: string]: string;
+            };
+            /**
+             * Secrets
+             * @default {}
+             */
+            secrets?: {
+                [key: string]: string;
+            };
+            /**
+             * Labels
+             * @default {}
+             */
+            labels?: {
+                [key: string]: string;
+            };
+            limits?: components["schemas"]["ProviderLimitsInput"] | null;
+        };
+        /**
+         * ProviderLimits
+         * @description The most that all applications together may reserve on a provider, in the units of `Resources`.
+         *
+         *     Null means no limit.
+         */
+        ProviderLimitsInput: {
+            /**
+             * Cpu Millis
+             * @example 4000
+             */
+            cpu_millis?: number | null;
+            /**
+             * Memory Bytes
+             * @example 8589934592
+             */
+            memory_bytes?: number | null;
+            /** Storage Bytes */
+            storage_bytes?: number | null;
+            /** Gpu Millis */
+            gpu_millis?: number | null;
+        };
+        /**
+         * CodecPayloads
+         * @description The request and response of a codec server.
+         * @example {
+         *       "payloads": [
+         *         {
+         *           "data": "e30=",
+         *           "metadata": {
+         *             "encoding": "anNvbi9wbGFpbg=="
+         *           }
+         *         }
+         *       ]
+         *     }
+         */
+        CodecPayloadsInput: {
+            /**
+             * Payloads
+             * @default []
+             */
+            payloads?: components["schemas"]["CodecPayloadInput"][];
+        };
+        /**
+         * CodecPayload
+         * @description A Temporal payload in the JSON form of Protocol Buffers. `data` and the metadata values are in base64.
+         */
+        CodecPayloadInput: {
+            /** Metadata */
+            metadata?: {
+                [key: string]: string;
+            } | null;
+            /** Data */
+            data?: string | null;
+        };
+    };
+    responses: never;
+    parameters: never;
+    requestBodies: never;
+    headers: never;
+    pathItems: never;
+}
+export type $defs = Record<string, never>;
+export interface operations {
+    getHealth: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["api__routes__health__NodeHealth"];
+                };
+            };
+            /** @description A dependency is unreachable. */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["api__routes__health__NodeHealth"];
+                };
+            };
+        };
+    };
+    getMetrics: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "text/plain": string;
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    compatCapacity: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["CompatCapacity"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    compatProviders: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["CompatProviderList"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    compatAddProvider: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["CompatProviderBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            201: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["CompatProvider"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    compatApps: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["CompatAppList"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    compatCreateApp: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["CompatAppBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            202: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["CompatAppCreated"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    compatApp: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                app: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["CompatAppDetails"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    compatDeleteApp: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                app: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            202: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["RunAccepted"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    compatComponents: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                app: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["CompatComponentList"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    compatAnalyze: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                app: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["CompatAnalysis"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    compatDeployComponents: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                app: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["DeployComponentsBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            202: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["RunAccepted"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    compatLogs: {
+        parameters: {
+            query?: {
+                component?: string;
+                tail?: number;
+            };
+            header?: never;
+            path: {
+                app: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["CompatLogList"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    compatPeers: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["CompatPeerList"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    compatAddPeer: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["PeerAddressBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            201: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["CompatPeer"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    compatDiscoveredNodes: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["CompatNodeList"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    compatListEndpoints: {
+        parameters: {
+            query?: {
+                /** @description Filter by application. */
+                app?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["EndpointList"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    compatAddEndpoint: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["CreateEndpointBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            201: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["EndpointView"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    compatChangeEndpoint: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                instance: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["EndpointBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["EndpointView"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    compatRemoveEndpoint: {
+        parameters: {
+            query?: {
+                /** @description Drain timeout in seconds. */
+                within_s?: number;
+            };
+            header?: never;
+            path: {
+                instance: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    compatListRoutes: {
+        parameters: {
+            query?: {
+                /** @description Filter by application. */
+                app?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["RouteList"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    compatAddRoute: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["CreateRouteBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            201: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["RouteView"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    compatChangeRoute: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                route_id: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["RouteBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["RouteView"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    compatRemoveRoute: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                route_id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    compatListDomains: {
+        parameters: {
+            query?: {
+                /** @description Filter by application. */
+                app?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["DomainList"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    compatAddDomain: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["CreateDomainBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            201: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["DomainView"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    compatChangeDomain: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                host: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["DomainBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["DomainView"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    compatRemoveDomain: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                host: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    getNode: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["NodeIdentity"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    listApps: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["AppList"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    createApp: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["CreateAppBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            202: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["AppAccepted"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    getApp: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                app: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["AppView"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    deleteApp: {
+        parameters: {
+            query?: {
+                keep_data?: boolean;
+            };
+            header?: never;
+            path: {
+                app: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            202: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["RunAccepted"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    listComponents: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                app: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ComponentList"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    importApp: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                app: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: {
+            content: {
+                "application/json": components["schemas"]["ImportBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            202: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["RunAccepted"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    analyzeApp: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                app: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: {
+            content: {
+                "application/json": components["schemas"]["VariablesBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            202: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["RunAccepted"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    getAnalysis: {
+        parameters: {
+            query?: {
+                variables_digest?: string;
+            };
+            header?: never;
+            path: {
+                app: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["AnalysisDocument"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    analyzeRepository: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["AnalysisBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["AnalysisDocument"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    planApp: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                app: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: {
+            content: {
+                "application/json": components["schemas"]["ChangeBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Plan"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    deployApp: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                app: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: {
+            content: {
+                "application/json": components["schemas"]["ChangeBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            202: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["RunAccepted"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    stopApp: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                app: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            202: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["RunAccepted"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    startApp: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                app: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            202: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["RunAccepted"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    retryApp: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                app: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: {
+            content: {
+                "application/json": components["schemas"]["RetryBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            202: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["RetryAccepted"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    rollbackApp: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                app: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: {
+            content: {
+                "application/json": components["schemas"]["RollbackBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            202: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["RunAccepted"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    scaleApp: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                app: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["ScaleBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            202: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["RunAccepted"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    restartApp: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                app: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: {
+            content: {
+                "application/json": components["schemas"]["RestartBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            202: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["RunAccepted"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    cancelChange: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                app: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            202: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["RunAccepted"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    listDeployments: {
+        parameters: {
+            query?: {
+                limit?: number;
+            };
+            header?: never;
+            path: {
+                app: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["DeploymentList"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    getDeployment: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                deployment_id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Deployment"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    getDeploymentPlan: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                deployment_id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Plan"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    listInstances: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                app: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["InstanceList"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    listRevisions: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                app: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["RevisionList"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    getRun: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                workflow_id: string;
+                run_id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["DeploymentProgress"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    followRun: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                workflow_id: string;
+                run_id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Server-sent events: progress, done. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "text/event-stream": unknown;
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    listEvents: {
+        parameters: {
+            query?: {
+                after?: number;
+                limit?: number;
+                follow?: boolean;
+            };
+            header?: {
+                "last-event-id"?: string;
+            };
+            path: {
+                app: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Server-sent events: event. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["EventList"];
+                    "text/event-stream": unknown;
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    listNodeEvents: {
+        parameters: {
+            query?: {
+                after?: number;
+                limit?: number;
+                follow?: boolean;
+            };
+            header?: {
+                "last-event-id"?: string;
+            };
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Server-sent events: event. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["EventList"];
+                    "text/event-stream": unknown;
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    getLogs: {
+        parameters: {
+            query?: {
+                component?: string;
+                tail?: number;
+                follow?: boolean;
+            };
+            header?: never;
+            path: {
+                app: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Server-sent events: line, problem. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["MergedLog"];
+                    "text/event-stream": unknown;
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    getBuildLog: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                app: string;
+                component: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["BuildLogView"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    getWhy: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                app: string;
+                component: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["PlacementExplanation"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    execute: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                app: string;
+                component: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["ExecBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ExecResult"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    getSettings: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                app: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["AppOverrides"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    patchSettings: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                app: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["OverridesPatch"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["AppOverrides"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    listVariables: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                app: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["VariableList"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    patchVariables: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                app: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["EnvPatch"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            202: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["EnvUpdate"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    listEndpoints: {
+        parameters: {
+            query?: {
+                /** @description Filter by application. */
+                app?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["EndpointList"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    addEndpoint: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["CreateEndpointBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            201: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["EndpointView"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    changeEndpoint: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                instance: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["EndpointBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["EndpointView"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    removeEndpoint: {
+        parameters: {
+            query?: {
+                /** @description Drain timeout in seconds. */
+                within_s?: number;
+            };
+            header?: never;
+            path: {
+                instance: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    listRoutes: {
+        parameters: {
+            query?: {
+                /** @description Filter by application. */
+                app?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["RouteList"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    addRoute: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["CreateRouteBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            201: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["RouteView"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    changeRoute: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                route_id: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["RouteBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["RouteView"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    removeRoute: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                route_id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    listDomains: {
+        parameters: {
+            query?: {
+                /** @description Filter by application. */
+                app?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["DomainList"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    addDomain: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["CreateDomainBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            201: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["DomainView"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    changeDomain: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                host: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["DomainBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["DomainView"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    removeDomain: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                host: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    listRegistries: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["RegistryList"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    putRegistry: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                registry: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["RegistryLoginBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["RegistryLogin"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    deleteRegistry: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                registry: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    getAuthority: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["CaCertificateView"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    listProviders: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ProviderList"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    addProvider: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["ProviderRegistrationInput"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            201: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ProviderAdded"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    getProvider: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                provider_id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ProviderState"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    removeProvider: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                provider_id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    testProvider: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                provider_id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ProviderHealth"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    getCapacity: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["CapacityView"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    planReconciliation: {
+        parameters: {
+            query?: {
+                provider?: string;
+                remove_volumes?: boolean;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ReconciliationView"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    reconcile: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: {
+            content: {
+                "application/json": components["schemas"]["ReconcileBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ReconciliationView"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    listSecrets: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["SecretNames"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    putSecret: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                name: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["SecretBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["StoredSecret"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    deleteSecret: {
+        parameters: {
+            query?: {
+                force?: boolean;
+            };
+            header?: never;
+            path: {
+                name: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    listVolumes: {
+        parameters: {
+            query?: {
+                app?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["VolumeList"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    deleteVolume: {
+        parameters: {
+            query?: {
+                provider?: string;
+                force?: boolean;
+            };
+            header?: never;
+            path: {
+                app: string;
+                component: string;
+                volume: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    replayRun: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["ReplayBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ReplayReport"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    listPeers: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["PeerList"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    addPeer: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["PeerAddressBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            201: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Peer"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    getPeer: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                peer: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Peer"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    forgetPeer: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                peer: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["PeerForgotten"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    checkPeer: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                peer: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["api__views__peers__NodeHealth"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    getTopology: {
+        parameters: {
+            query?: {
+                probe?: boolean;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Topology"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    listLeases: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["LeaseList"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    evictLease: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                lease_id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["PeerLeaseStatus"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    readmitLease: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                lease_id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    deleteLeaseVolumes: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                lease_id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    listAdoptableApps: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["AdoptableAppList"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    adoptApp: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                app: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: {
+            content: {
+                "application/json": components["schemas"]["AdoptBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["AdoptResult"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    getCodecSettings: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["CodecSettings"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    encodePayloads: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["CodecPayloadsInput"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["CodecPayloads"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    decodePayloads: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["CodecPayloadsInput"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["CodecPayloads"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    getNetwork: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["MembershipStatus"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    createNetwork: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["MembershipStatus"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    joinNetwork: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["JoinBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["MembershipStatus"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    leaveNetwork: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["LeaveBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["MembershipStatus"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    renewNodeCertificate: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["MembershipStatus"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    listJoinTokens: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["JoinTokenList"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    createJoinToken: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["JoinTokenBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            201: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["CreatedJoinToken"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    deleteJoinToken: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                token_id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    revokeNode: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["RevocationBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["RevokedNode"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    changeAccessList: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                list_name: "allow" | "deny" | "trust";
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["AccessListBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["MembershipStatus"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    setRemoteAccess: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["RemoteAccessBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["MembershipStatus"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+}

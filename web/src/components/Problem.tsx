@@ -1,0 +1,92 @@
+import { CircleAlert, CircleCheck, Info, TriangleAlert } from "lucide-react";
+import type { ReactNode } from "react";
+import { CONNECTION_FAILED, toProblem } from "@/api/errors";
+import { cn } from "@/lib/cn";
+import { useT } from "./locales";
+
+const TONES = {
+  info: { Icon: Info, classes: "border-info/25 bg-info-soft text-info" },
+  success: { Icon: CircleCheck, classes: "border-success/25 bg-success-soft text-success" },
+  warning: { Icon: TriangleAlert, classes: "border-warning/25 bg-warning-soft text-warning" },
+  danger: { Icon: CircleAlert, classes: "border-danger/25 bg-danger-soft text-danger" },
+};
+
+interface AlertProps {
+  tone?: keyof typeof TONES;
+  title?: ReactNode;
+  action?: ReactNode;
+  className?: string;
+  children?: ReactNode;
+}
+
+/** Show a notice inside a page. */
+export function Alert({ tone = "info", title, action, className, children }: AlertProps) {
+  const { Icon, classes } = TONES[tone];
+  return (
+    <div
+      role={tone === "danger" ? "alert" : "status"}
+      className={cn("flex min-w-0 flex-wrap items-start gap-2.5 rounded-lg border p-3 text-left", classes, className)}
+    >
+      <Icon className="mt-0.5 size-4 shrink-0" />
+      <div className="flex min-w-0 flex-1 basis-48 flex-col gap-1 text-fg wrap-anywhere">
+        {title && <p className="whitespace-pre-line font-medium">{title}</p>}
+        {children && <div className="flex flex-col gap-1.5 text-[13px]">{children}</div>}
+      </div>
+      {action && <div className="flex flex-wrap gap-2">{action}</div>}
+    </div>
+  );
+}
+
+interface ProblemProps {
+  /** A thrown error, a problem document, or the failure of a deployment. */
+  error: unknown;
+  action?: ReactNode;
+  className?: string;
+}
+
+/** Show an error with its code, location, next step and log tail. */
+export function Problem({ error, action, className }: ProblemProps) {
+  const t = useT();
+  const problem = toProblem(error);
+  const offline = problem.code === CONNECTION_FAILED;
+  const hint = offline ? t("connectionHint") : problem.hint;
+  const places = new Set([problem.component, problem.where].filter(Boolean));
+  return (
+    <Alert
+      tone="danger"
+      title={offline ? t("connectionFailed") : <InlineCode text={problem.detail} />}
+      action={action}
+      className={className}
+    >
+      {hint && (
+        <p>
+          <span className="mr-2 font-medium">{t("nextStep")}</span>
+          <InlineCode text={hint} />
+        </p>
+      )}
+      <p className="font-mono text-xs text-danger">{[problem.code, ...places].join(" · ")}</p>
+      {problem.log.length > 0 && (
+        <pre
+          tabIndex={0}
+          title={t("logTail")}
+          className="max-h-48 overflow-auto rounded-md border bg-surface p-2 text-xs"
+        >
+          {problem.log.join("\n")}
+        </pre>
+      )}
+    </Alert>
+  );
+}
+
+/** Show text in which backticks mark code, as in the API's hints. */
+export function InlineCode({ text }: { text: string }) {
+  return text.split(/`([^`]+)`/).map((part, index) =>
+    index % 2 ? (
+      <code key={index} className="rounded-sm bg-fg/8 px-1 py-px text-[0.92em] text-fg">
+        {part}
+      </code>
+    ) : (
+      part
+    ),
+  );
+}

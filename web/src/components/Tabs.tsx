@@ -1,0 +1,73 @@
+import { Tabs as Primitive, ToggleGroup } from "radix-ui";
+import type { ComponentProps, ReactNode } from "react";
+import { NavLink, type NavLinkProps } from "react-router";
+import { cn } from "@/lib/cn";
+
+const LIST = "flex shrink-0 overflow-x-auto shadow-[inset_0_-1px_var(--color-line)] [scrollbar-width:none]";
+const TAB =
+  "inline-flex h-9 shrink-0 items-center gap-1.5 whitespace-nowrap border-b-2 border-transparent px-2.5 font-medium text-muted -outline-offset-2 hover:text-fg aria-selected:border-accent aria-selected:text-fg aria-[current=page]:border-accent aria-[current=page]:text-fg [&_svg]:size-4";
+
+/** Hold a `TabList` and its `TabPanel` elements. */
+export const Tabs = Primitive.Root;
+
+/** Show a row of `Tab` elements. */
+export function TabList({ className, ...props }: ComponentProps<typeof Primitive.List>) {
+  return <Primitive.List className={cn(LIST, className)} {...props} />;
+}
+
+/** Show the tab that selects the panel with the same `value`. */
+export function Tab({ className, ...props }: ComponentProps<typeof Primitive.Trigger>) {
+  return <Primitive.Trigger className={cn(TAB, className)} {...props} />;
+}
+
+/** Show the content of a tab. */
+export function TabPanel({ className, ...props }: ComponentProps<typeof Primitive.Content>) {
+  return <Primitive.Content className={cn("pt-4", className)} {...props} />;
+}
+
+/** Show a row of `NavTab` links. */
+export function NavTabs({ label, className, ...props }: ComponentProps<"nav"> & { label: string }) {
+  return <nav aria-label={label} className={cn(LIST, className)} {...props} />;
+}
+
+/** Show a tab that is a link to a route. */
+export function NavTab(props: Omit<NavLinkProps, "className">) {
+  return <NavLink className={TAB} {...props} />;
+}
+
+interface SegmentedControlProps<T extends string> {
+  label: string;
+  value: T;
+  onValueChange: (value: T) => void;
+  options: readonly { value: T; label: ReactNode; "aria-label"?: string }[];
+  className?: string;
+}
+
+/** Show a compact choice between a few options, such as time ranges or views. */
+export function SegmentedControl<T extends string>({
+  label,
+  value,
+  onValueChange,
+  options,
+  className,
+}: SegmentedControlProps<T>) {
+  return (
+    <ToggleGroup.Root
+      type="single"
+      aria-label={label}
+      value={value}
+      onValueChange={(next) => next && onValueChange(next as T)}
+      className={cn("inline-flex h-8 w-fit shrink-0 rounded-md border bg-subtle p-0.5", className)}
+    >
+      {options.map(({ label: text, ...option }) => (
+        <ToggleGroup.Item
+          key={option.value}
+          {...option}
+          className="inline-flex items-center gap-1.5 whitespace-nowrap rounded-sm px-2.5 text-xs font-medium text-muted hover:text-fg aria-checked:bg-surface aria-checked:text-fg aria-checked:shadow-xs [&_svg]:size-3.5"
+        >
+          {text}
+        </ToggleGroup.Item>
+      ))}
+    </ToggleGroup.Root>
+  );
+}

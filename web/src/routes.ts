@@ -1,0 +1,35 @@
+import type { ComponentType } from "react";
+import type { RouteObject } from "react-router";
+
+/** The pages below `/ui/`. Each is the default export of a module that loads on demand. */
+export const pages: RouteObject[] = [
+  { index: true, lazy: page(() => import("./features/overview/OverviewPage")) },
+  { path: "import", lazy: page(() => import("./features/import/ImportPage")) },
+  { path: "apps", lazy: page(() => import("./features/apps/AppsPage")) },
+  { path: "resources", lazy: page(() => import("./features/resources/ResourcesPage")) },
+  { path: "network", lazy: page(() => import("./features/network/NetworkPage")) },
+  { path: "status", lazy: page(() => import("./features/status/StatusPage")) },
+  {
+    path: "apps/:app",
+    lazy: page(() => import("./features/app/AppLayout")),
+    children: [
+      { index: true, lazy: page(() => import("./features/app/OverviewTab")) },
+      { path: "logs", lazy: page(() => import("./features/logs/LogsTab")) },
+      { path: "metrics", lazy: page(() => import("./features/metrics/MetricsTab")) },
+      { path: "variables", lazy: page(() => import("./features/app/VariablesTab")) },
+      { path: "domains", lazy: page(() => import("./features/app/DomainsTab")) },
+      { path: "volumes", lazy: page(() => import("./features/app/VolumesTab")) },
+      { path: "revisions", lazy: page(() => import("./features/app/RevisionsTab")) },
+      { path: "deployments", lazy: page(() => import("./features/deployments/DeploymentsTab")) },
+      { path: "deployments/:id", lazy: page(() => import("./features/deployments/DeploymentPage")) },
+      { path: "events", lazy: page(() => import("./features/app/EventsTab")) },
+      { path: "terminal", lazy: page(() => import("./features/terminal/TerminalTab")) },
+      { path: "orchestration", lazy: page(() => import("./features/orchestration/OrchestrationTab")) },
+      { path: "code", lazy: page(() => import("./features/code/CodeTab")) },
+    ],
+  },
+];
+
+function page(load: () => Promise<{ default: ComponentType }>) {
+  return async () => ({ Component: (await load()).default });
+}
