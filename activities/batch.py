@@ -1,8 +1,10 @@
 """Activity that makes the first attempt at many operations. The workflow retries unfinished ones individually."""
 
 import asyncio
+import time
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
+from datetime import timedelta
 
 from temporalio import activity
 from temporalio.service import RPCError
@@ -38,10 +40,17 @@ class BatchActivities:
         operation fails permanently, the activity raises that failure so that it is visible in the Temporal timeline.
         """
         unsent: list[BatchStep] = []
+        started_at, started_s = activity.info().started_time, time.monotonic()
+
+        def add_step(step: BatchStep) -> None:
+            # Measured from the server's start time, so that it is comparable with the workflow's clock.
+            now = started_at + timedelta(seconds=time.monotonic() - started_s)
+            unsent.append(step.model_copy(update={"time": now}))
+
         reporter = asyncio.create_task(_report_periodically(batch.signal, unsent))
         try:
             async with auto_heartbeat():
-                failures = await _BatchRun(batch, self._attempt, unsent.append).run()
+                failures = await _BatchRun(batch, self._attempt, add_step).run()
         finally:
             reporter.cancel()
         if failures:

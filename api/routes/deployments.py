@@ -2,7 +2,7 @@
 
 from fastapi import APIRouter, Query
 
-from api.deps import ContextDep
+from api.deps import ContextDep, RunsDep
 from api.errors import error_responses
 from api.permissions import require
 from api.schemas.requests import PlainText
@@ -63,9 +63,9 @@ async def list_deployments(
     summary="Get a deployment",
     dependencies=[require("app.read", "deployment")],
 )
-async def get_deployment(deployment_id: PlainText, context: ContextDep) -> Deployment:
-    """Return a deployment's status, progress and failure."""
-    return await context.store.deployments.get(deployment_id)
+async def get_deployment(deployment_id: PlainText, context: ContextDep, runs: RunsDep) -> Deployment:
+    """Return a deployment's status, progress, timeline and failure."""
+    return await runs.with_live_progress(await context.store.deployments.get(deployment_id))
 
 
 @router.get(

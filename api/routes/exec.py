@@ -1,7 +1,5 @@
 """Routes that run a command in a component's instance."""
 
-from collections.abc import Sequence
-
 from fastapi import APIRouter, WebSocket, WebSocketDisconnect
 from pydantic import ValidationError
 
@@ -35,7 +33,7 @@ async def exec_command(app: AppName, component: ComponentName, body: ExecBody, c
 
     A WebSocket on the same path streams input and output; see `iarnet/runtime/exec_protocol.py`.
     """
-    result = await collect_exec_result(await _start_exec_session(context, app, component, body.command))
+    result = await collect_exec_result(await _start_exec_session(context, app, component, body))
     return result.model_copy(update={"output": context.secrets.redact(result.output)})
 
 
@@ -47,7 +45,7 @@ async def exec_interactive(socket: WebSocket, app: AppName, component: Component
         # The command is sent as a message, because URLs are logged.
         body = InteractiveExecBody.model_validate_json(await socket.receive_text())
         exec_session = await _start_exec_session(
-            context, app, component, body.command, reads=body.reads, terminal=body.terminal
+            context, app, component, body, reads=body.reads, terminal=body.terminal
         )
     except WebSocketDisconnect:
         return None
@@ -62,7 +60,7 @@ async def _start_exec_session(
     context: ApiContext,
     app: str,
     component: str,
-    command: Sequence[str],
+    body: ExecBody,
     *,
     reads: bool = False,
     terminal: bool = False,
@@ -70,5 +68,12 @@ async def _start_exec_session(
     running = [i for i in await find_instances(context.store, app, component) if i.state == "running"]
     if not running:
         raise not_running_error(app, component)
-    provider = context.providers.get(running[0].provider_id)
-    return await require_exec(provider).execute(running[0].name, command, stdin=reads, tty=terminal)
+    instance = next((i for i in running if body.instance in (None, i.name)), None)
+    if instance is None:
+        raise NotFound(
+            f"Component {component!r} has no running instance {body.instance!r}.",
+            where="instance",
+            hint=f"Running instances: {', '.join(i.name for i in running)}.",
+        )
+    provider = context.providers.get(instance.provider_id)
+    return await require_exec(provider).execute(instance.name, body.command, stdin=reads, tty=terminal)

@@ -1,25 +1,33 @@
 """Routes for instance logs, build logs and placement decisions."""
 
+from datetime import UTC, datetime
 from functools import partial
+from typing import Annotated
 
 from fastapi import APIRouter, Query
 from fastapi.responses import StreamingResponse
-from pydantic import Field
+from pydantic import AwareDatetime, Field, TypeAdapter, ValidationError
 
 from api.context import ApiContext
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import require
+from api.schemas.requests import PlainText
 from api.streaming.sse import sse_openapi_responses, sse_response
 from api.views.apps import load_app_records
 from api.views.logs import MergedLog, collect_logs, failure_log_entries, follow_logs
-from iarnet.errors import NotFound, ProviderUnavailable
+from iarnet.errors import InvalidInput, NotFound, ProviderUnavailable
 from iarnet.models.base import AppName, ComponentName, Value
 from iarnet.models.instance import Instance, LogQuery
 from iarnet.models.placement import ProviderAssignment
 from iarnet.store.base import Store
 
 router = APIRouter(prefix="/api/v1/apps/{app}", tags=["logs"])
+
+# Without `follow`, all lines are held in memory.
+_MAX_TAIL, _MAX_FOLLOWED_TAIL = 10_000, 100_000
+_CURSOR_TIME = TypeAdapter[datetime](AwareDatetime)
+_AFTER = "With `follow`, resume an instance after the `time` of its last received line: `INSTANCE@TIME`."
 
 
 class BuildLogView(Value):
@@ -49,17 +57,21 @@ async def get_logs(
     app: AppName,
     context: ContextDep,
     component: ComponentName | None = None,
-    tail: int = Query(200, ge=0, le=10_000),
+    tail: int = Query(200, ge=0, le=_MAX_FOLLOWED_TAIL, description=f"At most {_MAX_TAIL} without `follow`."),
     follow: bool = False,
+    after: Annotated[tuple[PlainText, ...], Query(max_length=1000, description=_AFTER)] = (),
 ) -> MergedLog | StreamingResponse:
     """Return the last `tail` log lines of each instance; with `follow`, stream new lines too."""
     if not follow:
+        if after or tail > _MAX_TAIL:
+            message = f"`after` and a `tail` above {_MAX_TAIL} require `follow`."
+            raise InvalidInput(message, where="after" if after else "tail", hint="Add `follow=true`.")
         return await read_log_tail(context, app, component, tail)
+    cursors = dict(map(_parse_cursor, after))
     await find_instances(context.store, app, component)  # report 404 before streaming
     poll = partial(_poll_instances, context.store, app, component)
-    return sse_response(
-        follow_logs(context.providers, context.secrets, poll, LogQuery(tail=tail, follow=True), context.clock())
-    )
+    query = LogQuery(tail=tail, follow=True)
+    return sse_response(follow_logs(context.providers, context.secrets, poll, query, context.clock(), cursors))
 
 
 @router.get(
@@ -69,9 +81,13 @@ async def get_logs(
     responses=error_responses(NotFound),
     dependencies=[require("logs.read", "app")],
 )
-async def get_build_log(app: AppName, component: ComponentName, context: ContextDep) -> BuildLogView:
-    """Return the output of a component's current or last build."""
+async def get_build_log(
+    app: AppName, component: ComponentName, context: ContextDep, deployment: PlainText | None = None
+) -> BuildLogView:
+    """Return the output of a component's current or last build; with `deployment`, only if that built it."""
     await context.store.apps.get(app)
+    if deployment is not None:
+        await _check_last_build(context.store, app, component, deployment)
     lines = await context.store.events.get_build_log(app, component)
     if not lines:
         hint = "Components with a prebuilt image are not built, and a build that just started has no output yet."
@@ -106,6 +122,30 @@ async def read_log_tail(context: ApiContext, app: str, component: str | None, ta
     last = await context.store.deployments.list(app, limit=1)
     failed = [line for deployment in last for line in failure_log_entries(deployment, component, tail)]
     return await collect_logs(context.providers, context.secrets, instances, LogQuery(tail=tail), failed)
+
+
+def _parse_cursor(cursor: str) -> tuple[str, datetime]:
+    instance, _, time = cursor.rpartition("@")
+    try:
+        if instance:
+            return instance, _CURSOR_TIME.validate_python(time).astimezone(UTC)
+    except (ValidationError, OverflowError):
+        pass
+    hint = "Use INSTANCE@TIME, such as `iarnet-shop-web-r1-0@2026-01-31T12:00:00.123456Z`."
+    raise InvalidInput(f"Invalid log cursor {cursor!r}.", where="after", hint=hint)
+
+
+async def _check_last_build(store: Store, app: str, component: str, deployment_id: str) -> None:
+    """Raise `NotFound` unless the component's stored build log was written during the deployment."""
+    deployment = await store.deployments.get(deployment_id)
+    since_start = await store.events.get_last_build_lines(app, deployment.started_at)
+    since_end = await store.events.get_last_build_lines(app, deployment.finished_at) if deployment.finished_at else {}
+    if deployment.app != app or component not in since_start or component in since_end:
+        raise NotFound(
+            f"Deployment {deployment_id!r} has no build log for {component!r}.",
+            where=f"{app}/{component}",
+            hint="Only the output of a component's last build is kept.",
+        )
 
 
 async def _poll_instances(store: Store, app: str, component: str | None) -> list[Instance] | None:

@@ -190,6 +190,9 @@ class ExecBody(Value):
     command: tuple[OverrideValue, ...] = Field(
         min_length=1, max_length=1000, examples=[["python", "manage.py", "createsuperuser", "--noinput"]]
     )
+    instance: PlainText | None = Field(
+        default=None, description="Name of the instance. Defaults to the component's first running instance."
+    )
 
 
 class InteractiveExecBody(ExecBody):

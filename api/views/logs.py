@@ -1,7 +1,7 @@
 """Log aggregation across instances and providers."""
 
 import asyncio
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Mapping
 from datetime import UTC, datetime
 
 from fastapi.sse import ServerSentEvent
@@ -76,11 +76,21 @@ def failure_log_entries(deployment: Deployment, component: str | None, tail: int
 
 
 async def follow_logs(
-    providers: Providers, secrets: SecretStore, poll: InstancePoller, query: LogQuery, now: datetime
+    providers: Providers,
+    secrets: SecretStore,
+    poll: InstancePoller,
+    query: LogQuery,
+    now: datetime,
+    cursors: Mapping[str, datetime] | None = None,
 ) -> AsyncIterator[ServerSentEvent]:
-    """Stream log events, including those of new and restarted instances, until `poll` returns None."""
+    """Stream log events, including those of new and restarted instances, until `poll` returns None.
+
+    An instance that is named in `cursors` resumes with the lines after that time, regardless of `query.tail`.
+    """
 
     def read(instance: Instance, query: LogQuery) -> AsyncIterator[_LogItem]:
+        if cursors and instance.name in cursors:
+            query = _FOLLOW_ALL.model_copy(update={"since": cursors[instance.name]})
         return _read_instance(providers, secrets, instance, query, now)
 
     async for item in _follow_instances(poll, read, query, frozenset()):

@@ -78,12 +78,16 @@ BatchStepState = Literal["started", "done", "failed"]
 
 
 class BatchStep(Value):
-    """State of one operation in a batch. `failed` is final and comes with a `failure`. `note` is for the user."""
+    """State of one operation in a batch. `failed` is final and comes with a `failure`. `note` is for the user.
+
+    `time` is when the state was entered, because steps are reported with a delay.
+    """
 
     operation: str
     state: BatchStepState
     failure: DeploymentFailure | None = None
     note: str = ""
+    time: Timestamp | None = None
 
 
 class BatchProgress(Value):

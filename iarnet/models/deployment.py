@@ -4,7 +4,7 @@ from typing import Literal
 
 from iarnet.models.access import UNKNOWN_ACTOR
 from iarnet.models.base import AppName, Timestamp, Value
-from iarnet.models.plan import ChangeCause
+from iarnet.models.plan import ChangeCause, OperationKind
 
 ComponentPhase = Literal[
     "waiting",
@@ -50,6 +50,46 @@ class DeploymentFailure(Value):
     rollback_leftovers: tuple[str, ...] = ()
 
 
+OperationState = Literal["running", "succeeded", "failed", "cancelled"]
+
+
+class StepSpan(Value):
+    """The time that a change spent in a step, such as "planning". `finished_at` is null during the step."""
+
+    step: str
+    started_at: Timestamp
+    finished_at: Timestamp | None = None
+
+
+class OperationSpan(Value):
+    """The execution of an operation, including its retries.
+
+    `id` is the operation's ID in the plan of `attempt` or, with `rollback`, in the plan that reverts it.
+    """
+
+    id: str
+    kind: OperationKind
+    component: str = ""
+    instance: str = ""
+    provider_id: str = ""
+    attempt: int = 1
+    rollback: bool = False
+    state: OperationState = "running"
+    started_at: Timestamp
+    finished_at: Timestamp | None = None
+
+
+class Timeline(Value):
+    """The steps and operations that a change has started.
+
+    `attempt` counts its plans. It plans again when a peer refuses, or a component listens on an unexpected port.
+    """
+
+    steps: tuple[StepSpan, ...] = ()
+    operations: tuple[OperationSpan, ...] = ()
+    attempt: int = 0
+
+
 DeploymentStatus = Literal["running", "succeeded", "failed", "rolled-back", "cancelled"]
 
 
@@ -69,6 +109,7 @@ class DeploymentProgress(Value):
     components: tuple[ComponentProgress, ...] = ()
     failure: DeploymentFailure | None = None
     rollback_leftovers: tuple[str, ...] = ()
+    timeline: Timeline = Timeline()
 
 
 class Deployment(Value):

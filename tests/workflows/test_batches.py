@@ -121,6 +121,15 @@ async def test_permanent_failure_is_reported_once_and_rolled_back(harness: Relea
     assert (await harness.last_deployment("back")).status == "rolled-back"
     assert (await harness.instances("back")).keys() == all_instance_names("back", 1, MIN_BATCH_SIZE)
     assert harness.last_replicas_removed == []
+    progress = (await harness.last_deployment("back")).progress
+    assert progress is not None
+    steps, spans = progress.timeline.steps, progress.timeline.operations
+    assert [span.step for span in steps] == ["planning", "deploying", "rolling back"]
+    assert [span.instance for span in spans if span.state != "succeeded"] == [broken]
+    assert {span.rollback for span in spans} == {False, True}
+    assert all(span.finished_at and span.started_at <= span.finished_at for span in (*steps, *spans))
+    batched = [span for span in spans if span.component == "web" and span.kind == "deploy" and not span.rollback]
+    assert all(span.finished_at != span.started_at for span in batched), "times must not be those of the signals"
 
 
 async def test_dependents_of_failed_operation_do_not_start(harness: ReleaseHarness) -> None:

@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import Callable, Sequence
+from datetime import datetime
 from typing import Any
 
 from temporalio import workflow
@@ -20,13 +21,14 @@ from activities.options import (
 )
 from iarnet.errors import error_from_details
 from iarnet.models.activity_io import BatchStep, BatchStepState, OperationInput
-from iarnet.models.deployment import ComponentPhase
+from iarnet.models.deployment import ComponentPhase, OperationState
 from iarnet.models.instance import Instance
 from iarnet.models.plan import Operation, Plan
 from workflows.change.batch import run_operation_batch
 from workflows.runtime.activity_calls import execute_on_node
 
 PhaseCallback = Callable[[Operation, ComponentPhase], None]
+StateCallback = Callable[[Operation, OperationState, datetime], None]
 
 _START_PHASES: dict[str, ComponentPhase] = {
     "build": "building",
@@ -65,11 +67,13 @@ class PlanExecutor:
         held: set[str],
         *,
         rolling_back: bool = False,
+        on_state: StateCallback = lambda *_: None,
     ) -> None:
         self.plan = plan
         self._deployment_id = deployment_id
         self._epoch = epoch
         self._on_phase = on_phase
+        self._on_state = on_state
         self._held = held
         self._rolling_back = rolling_back
         self._operations = {op.id: op for op in plan.operations}
@@ -118,9 +122,10 @@ class PlanExecutor:
         if step.note:
             self.notes.append(step.note)
         if step.state == "started":
-            self._mark_started(operation)
+            self._mark_started(operation, step.time)
         else:
-            self._mark_finished(operation, error_from_details(step.failure.model_dump()) if step.failure else None)
+            error = error_from_details(step.failure.model_dump()) if step.failure else None
+            self._mark_finished(operation, error, step.time)
 
     async def _run_operation(self, operation: Operation) -> None:
         """Run an operation as its own activity, unless its batch has finished it.
@@ -149,14 +154,18 @@ class PlanExecutor:
         stopped = self._failure is not None and not self._rolling_back
         return not stopped and all(self._states.get(id) == "done" for id in after)
 
-    def _mark_started(self, operation: Operation) -> None:
+    def _mark_started(self, operation: Operation, time: datetime | None = None) -> None:
+        self._on_state(operation, "running", time or workflow.now())
         self.started.add(operation.id)
         if operation.instance:
             self._held.add(operation.instance)
         self._states[operation.id] = "started"
         self._on_phase(operation, _START_PHASES[operation.kind])
 
-    def _mark_finished(self, operation: Operation, error: BaseException | None = None) -> None:
+    def _mark_finished(
+        self, operation: Operation, error: BaseException | None = None, time: datetime | None = None
+    ) -> None:
+        self._on_state(operation, _final_state(error), time or workflow.now())
         self._states[operation.id] = "done" if error is None else "failed"
         self.results.append((operation, error is None))
         if error is None:
@@ -198,6 +207,12 @@ _ACTIVITIES: dict[str, tuple[Any, ActivityOptions]] = {
     "remove": (InstanceActivities.remove_instance, REMOVE_INSTANCE_OPTIONS),
     "release": (InstanceActivities.release_provider, REMOVE_OPTIONS),
 }
+
+
+def _final_state(error: BaseException | None) -> OperationState:
+    if error is None:
+        return "succeeded"
+    return "cancelled" if is_cancelled_exception(error) else "failed"
 
 
 def _final_phase(operation: Operation) -> ComponentPhase:

@@ -14,6 +14,7 @@ from iarnet.models.deployment import (
 )
 from iarnet.models.plan import Operation, Plan
 from iarnet.planning.progress import ComponentProgressTable
+from workflows.change.timeline import TimelineRecorder
 
 _PHASE_ICONS: dict[ComponentPhase, str] = {
     "healthy": "✅",
@@ -30,12 +31,19 @@ class ProgressTracker:
     """Tracks the progress of a change and publishes it as the workflow's current details."""
 
     def __init__(self, app: str) -> None:
-        self.progress = DeploymentProgress(app=app)
+        self._progress = DeploymentProgress(app=app)
+        self.timeline = TimelineRecorder()
         self._phases = ComponentProgressTable()
         self._row_cache: dict[str, tuple[ComponentProgress, str]] = {}
 
+    @property
+    def progress(self) -> DeploymentProgress:
+        """The current progress. The timeline is assembled on demand, because it changes with every operation."""
+        return self._progress.model_copy(update={"timeline": self.timeline.timeline})
+
     def set_step(self, step: str) -> None:
         """Set the current step, such as "planning"."""
+        self.timeline.begin_step(step, workflow.now())
         self._update(step=step)
 
     def set_deployment_id(self, deployment_id: str) -> None:
@@ -48,6 +56,7 @@ class ProgressTracker:
 
     def set_plan(self, plan: Plan) -> None:
         """Reset the component rows from a new plan."""
+        self.timeline.begin_attempt()
         self._phases = ComponentProgressTable(plan.operations, plan.kept)
         self._update(revision=plan.revision, commit=plan.commit, components=self._phases.rows)
 
@@ -66,7 +75,8 @@ class ProgressTracker:
         self._update(rollback_leftovers=rollback_leftovers)
 
     def preview_result(self, status: DeploymentStatus, failure: DeploymentFailure | None) -> DeploymentProgress:
-        """Return the final progress for the store, without exposing it to queries yet."""
+        """End the timeline and return the final progress for the store, without exposing its status to queries."""
+        self.timeline.end_step(workflow.now())
         return self.progress.model_copy(update={"status": status, "failure": failure, "step": ""})
 
     def set_result(self, status: DeploymentStatus, failure: DeploymentFailure | None) -> None:
@@ -78,9 +88,9 @@ class ProgressTracker:
         self._update(failure=failure)
 
     def _update(self, **changes: object) -> None:
-        self.progress = self.progress.model_copy(update=changes)
+        self._progress = self._progress.model_copy(update=changes)
         workflow.set_current_details(
-            _render_details(self.progress, map(self._render_component, self.progress.components))
+            _render_details(self._progress, map(self._render_component, self._progress.components))
         )
 
     def _render_component(self, row: ComponentProgress) -> str:

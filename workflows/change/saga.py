@@ -6,6 +6,7 @@
 import asyncio
 from collections.abc import Sequence
 from datetime import datetime
+from functools import partial
 
 from temporalio import workflow
 from temporalio.exceptions import ActivityError, FailureError
@@ -156,7 +157,12 @@ class ChangeSaga:
         self._enter_step(_EXECUTION_STEPS[self._kind])
         await self._acquire_hold()
         self._executor = PlanExecutor(
-            self._plan, deployment.id, deployment.epoch, self.tracker.record_phase, self.held_instances
+            self._plan,
+            deployment.id,
+            deployment.epoch,
+            self.tracker.record_phase,
+            self.held_instances,
+            on_state=self.tracker.timeline.record,
         )
         try:
             await self._executor.run()
@@ -325,6 +331,7 @@ class ChangeSaga:
                 self.tracker.record_rollback_phase,
                 self.held_instances,
                 rolling_back=True,
+                on_state=partial(self.tracker.timeline.record, rollback=True),
             )
             await rollback.run()
         finally:

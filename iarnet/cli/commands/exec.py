@@ -19,6 +19,9 @@ def exec_command(
         list[str], typer.Argument(metavar="COMMAND...", help="Command and its arguments.", show_default=False)
     ],
     stdin: Annotated[bool, typer.Option("--stdin", "-i", help="Pass standard input to the command.")] = False,
+    instance: Annotated[
+        str | None, typer.Option(metavar="NAME", help="Instance to use. Defaults to the first running one.")
+    ] = None,
 ) -> None:
     """Run a command in a component's instance.
 
@@ -29,8 +32,9 @@ def exec_command(
     path = ("apps", validate_app_name(app), "components", validate_component_name(component), "exec")
     if command[0] == "--" and len(command) > 1:  # accept the `kubectl exec` syntax
         command = command[1:]
+    target = {"command": command} | ({"instance": instance} if instance else {})
     if session.output.json:
-        result = session.client.post(*path, body={"command": command}, within_s=_EXEC_TIMEOUT_S)
+        result = session.client.post(*path, body=target, within_s=_EXEC_TIMEOUT_S)
         session.output.print_json(result)
         raise typer.Exit(result["exit_code"])
     # Imported lazily: only this path needs the WebSocket library.
@@ -38,6 +42,6 @@ def exec_command(
 
     terminal = sys.stdin.isatty() and sys.stdout.isatty()
     reads = stdin or terminal
-    body = {"command": command, "reads": reads, "terminal": terminal}
+    body = {**target, "reads": reads, "terminal": terminal}
     with session.client.open_websocket(*path, body=body) as connection:
         raise typer.Exit(attach_terminal(connection, reads=reads, terminal=terminal))
