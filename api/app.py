@@ -52,7 +52,7 @@ from api.routes import (
     volumes,
     workflow_replay,
 )
-from api.routes.compat import application, nodes, resource
+from api.routes.compat import application, deploy, nodes, resource
 
 DESCRIPTION = """
 IARNet deploys applications from Git repositories.
@@ -105,6 +105,7 @@ def _create_compat_alias(router: APIRouter) -> APIRouter:
 _GATEWAY_ROUTERS = (endpoints.router, traffic_routes.router, domains.router)
 ROUTERS = (
     *(health.router, metrics.router, resource.router, application.router, nodes.router),
+    deploy.router,
     *map(_create_compat_alias, _GATEWAY_ROUTERS),
     *(node.router, apps.router, app_analysis.router, repository_analysis.router, changes.router),
     *(deployments.router, runs.router, events.router, logs.router, exec.router, overrides.router, env.router),

@@ -1,6 +1,8 @@
-"""Routes that list, create and delete applications."""
+"""Routes that list, create, describe and delete applications."""
 
-from fastapi import APIRouter, Response
+from typing import Annotated
+
+from fastapi import APIRouter, Query, Response
 from pydantic import ConfigDict
 
 from api.access import authorize
@@ -8,9 +10,10 @@ from api.deps import ContextDep, StarterDep
 from api.errors import error_responses
 from api.permissions import PrincipalDep, require
 from api.runs.starter import RUN_EXAMPLE, RunAccepted, WorkflowStarter
-from api.schemas.requests import CreateAppBody, build_git_source, derive_name
+from api.schemas.requests import MAX_ID, AppPatch, CreateAppBody, PlainText, build_git_source, derive_name
 from api.validation.reference_checks import check_credential_exists
-from api.views.apps import AppView, ComponentView, load_app_views
+from api.views.app_list import AppList, AppOrder, load_app_list
+from api.views.apps import AppView, ComponentView, load_app_view
 from api.views.traffic_stats import add_traffic_stats, fetch_component_traffic, load_app_view_with_traffic
 from iarnet.errors import (
     AlreadyExists,
@@ -20,7 +23,7 @@ from iarnet.errors import (
     PrerequisiteMissing,
 )
 from iarnet.models.access import Resource
-from iarnet.models.app import App
+from iarnet.models.app import App, AppStatus
 from iarnet.models.base import AppName, Value
 from iarnet.models.source import GitSource
 from iarnet.models.workflow_io import ChangeRequest, ImportRequest
@@ -38,12 +41,6 @@ class AppAccepted(RunAccepted):
     app: AppName
 
 
-class AppList(Value):
-    """List of applications."""
-
-    apps: list[AppView]
-
-
 class ComponentList(Value):
     """List of an application's components."""
 
@@ -57,10 +54,19 @@ class ComponentList(Value):
     responses=error_responses(),
     dependencies=[require("app.read", "app")],
 )
-async def list_apps(context: ContextDep) -> AppList:
-    """Return all applications with their recent traffic."""
+async def list_apps(
+    context: ContextDep,
+    *,
+    search: Annotated[PlainText, Query(description="Words in the name, title, description, URL or ref.")] = "",
+    status: Annotated[list[AppStatus], Query(description="Repeat it to match any of several.")] = [],  # noqa: B006
+    order: Annotated[AppOrder, Query(description="`updated` puts the most recently changed first.")] = "name",
+    offset: Annotated[int, Query(ge=0, le=MAX_ID)] = 0,
+    limit: Annotated[int, Query(ge=1, le=MAX_ID)] = MAX_ID,
+) -> AppList:
+    """Return the matching applications with their recent traffic, and the number in each status."""
     traffic = await fetch_component_traffic(context.gateway)
-    return AppList(apps=[add_traffic_stats(v, traffic) for v in await load_app_views(context.store)])
+    page = await load_app_list(context.store, search=search, statuses=status, order=order, offset=offset, limit=limit)
+    return page.model_copy(update={"apps": [add_traffic_stats(view, traffic) for view in page.apps]})
 
 
 @router.post(
@@ -78,7 +84,7 @@ async def create_app(
     git = build_git_source(body.url, body.ref, body.credential, body.subdir)
     await check_credential_exists(context.secrets, body.credential)
     app, run = await create_and_import_app(
-        context.store, starter, body.name or derive_name("", body.url), git, body.title
+        context.store, starter, body.name or derive_name("", body.url), git, body.title, description=body.description
     )
     response.headers["Location"] = run.follow
     return AppAccepted(app=app.name, **run.model_dump())
@@ -94,6 +100,19 @@ async def create_app(
 async def get_app(app: AppName, context: ContextDep) -> AppView:
     """Return an application's status, components, addresses and latest deployment."""
     return await load_app_view_with_traffic(context, app)
+
+
+@router.patch(
+    "/{app}",
+    operation_id="patchApp",
+    summary="Set the title and description",
+    responses=error_responses(NotFound),
+    dependencies=[require("app.configure", "app")],
+)
+async def patch_app(app: AppName, patch: AppPatch, context: ContextDep) -> AppView:
+    """Set an application's title and description. Nothing is deployed."""
+    await context.store.apps.set_description(app, title=patch.title, description=patch.description)
+    return await load_app_view(context, app)
 
 
 @router.delete(
@@ -133,13 +152,13 @@ async def list_components(app: AppName, context: ContextDep) -> ComponentList:
 
 
 async def create_and_import_app(
-    store: Store, starter: WorkflowStarter, name: str, git: GitSource, title: str
+    store: Store, starter: WorkflowStarter, name: str, git: GitSource, title: str, *, description: str = ""
 ) -> tuple[App, RunAccepted]:
     """Store an application, then start its import.
 
     If the node crashes in between, the startup sweep starts the missing run.
     """
-    app = await store.apps.create(name, git, title)
+    app = await store.apps.create(name, git, title, description)
     fault_injection.crash_if_fault_armed("app.created")
     return app, await starter.import_app(ImportRequest(app=app.name, git=git), git.ref)
 

@@ -1,17 +1,21 @@
 """Routes for an application's deployment history, revisions and instances."""
 
-from fastapi import APIRouter, Query
+from typing import Annotated
+
+from fastapi import APIRouter, Path, Query
 
 from api.deps import ContextDep, RunsDep
 from api.errors import error_responses
 from api.permissions import require
-from api.schemas.requests import PlainText
+from api.schemas.requests import MAX_ID, PlainText
 from iarnet.errors import NotFound
 from iarnet.models.app import Revision
 from iarnet.models.base import AppName, Value
-from iarnet.models.deployment import Deployment
+from iarnet.models.deployment import Deployment, DeploymentStatus
 from iarnet.models.instance import Instance
-from iarnet.models.plan import Plan
+from iarnet.models.plan import ChangeCause, Plan
+from iarnet.planning.revision_diff import RevisionChange, diff_revisions
+from iarnet.store.base import Store
 
 router = APIRouter(prefix="/api/v1", tags=["deployments"], responses=error_responses(NotFound))
 
@@ -41,6 +45,12 @@ class RevisionList(Value):
     revisions: list[RevisionView]
 
 
+class RevisionDiff(Value):
+    """The configuration changes between two revisions."""
+
+    changes: list[RevisionChange]
+
+
 @router.get(
     "/apps/{app}/deployments",
     operation_id="listDeployments",
@@ -48,10 +58,16 @@ class RevisionList(Value):
     dependencies=[require("app.read", "app")],
 )
 async def list_deployments(
-    app: AppName, context: ContextDep, limit: int = Query(50, ge=1, le=1000)
+    app: AppName,
+    context: ContextDep,
+    *,
+    limit: int = Query(50, ge=1, le=1000),
+    before: int = Query(MAX_ID, ge=1, le=MAX_ID, description="Return only deployments with a lower number."),
+    status: DeploymentStatus | None = None,
+    cause: ChangeCause | None = None,
 ) -> DeploymentList:
     """Return an application's deployments, newest first, even after the application is deleted."""
-    found = await context.store.deployments.list(app, limit=limit)
+    found = await context.store.deployments.list(app, limit=limit, before=before, status=status, cause=cause)
     if not found:
         await context.store.apps.get(app)
     return DeploymentList(deployments=found)
@@ -113,3 +129,28 @@ async def list_revisions(app: AppName, context: ContextDep) -> RevisionList:
             RevisionView(**dict(r), runs=r.number == running, has_run=r.number in {running, *deployed}) for r in found
         ]
     )
+
+
+@router.get(
+    "/apps/{app}/revisions/{number}/changes",
+    operation_id="diffRevisions",
+    summary="Compare two revisions",
+    dependencies=[require("app.read", "app")],
+)
+async def list_revision_changes(
+    app: AppName,
+    number: Annotated[int, Path(ge=1, le=MAX_ID)],
+    since: Annotated[int, Query(ge=1, le=MAX_ID, description="The revision to compare with.")],
+    context: ContextDep,
+) -> RevisionDiff:
+    """Return what changes from revision `since` to this one. A secret is reported as changed, without its value."""
+    await context.store.apps.get(app)
+    before, after = [await _load_revision(context.store, app, each) for each in (since, number)]
+    return RevisionDiff(changes=diff_revisions(before, after))
+
+
+async def _load_revision(store: Store, app: str, number: int) -> Revision:
+    if (revision := await store.revisions.get(app, number)) is None:
+        hint = f"List revisions with `iarnet status {app} --revisions`."
+        raise NotFound(f"Application {app!r} has no revision r{number}.", where=f"{app} r{number}", hint=hint)
+    return revision

@@ -11,21 +11,29 @@ from fastapi.sse import ServerSentEvent
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import require
-from api.schemas.requests import MAX_ID
+from api.schemas.requests import MAX_ID, PlainText
 from api.streaming.sse import sse_openapi_responses, sse_response
 from iarnet.errors import NotFound
 from iarnet.models.app import AppEvent
-from iarnet.models.base import AppName, Value
+from iarnet.models.base import AppName, ComponentName, Value
 
 router = APIRouter(prefix="/api/v1", tags=["events"])
 
 _POLL_INTERVAL_S = 0.5
+_SCAN_BATCH_SIZE = 250
 
 
 class EventList(Value):
     """List of events, oldest first."""
 
     events: list[AppEvent]
+
+
+class EventPage(Value):
+    """A page of events, newest first. `next_before` selects the next page, and is null on the last."""
+
+    events: list[AppEvent]
+    next_before: int | None
 
 
 @router.get(
@@ -53,6 +61,32 @@ async def list_events(
     if not found:
         await context.store.apps.get(app)
     return sse_response(_follow_events(context, app, after)) if follow else EventList(events=found)
+
+
+@router.get(
+    "/apps/{app}/events/recent",
+    operation_id="listRecentEvents",
+    summary="Search events, newest first",
+    responses=error_responses(NotFound),
+    dependencies=[require("app.read", "app")],
+)
+async def list_recent_events(
+    app: AppName,
+    context: ContextDep,
+    *,
+    before: int = Query(MAX_ID, ge=1, le=MAX_ID, description="Return only events with a lower ID."),
+    limit: int = Query(100, ge=1, le=1000),
+    component: ComponentName | None = None,
+    search: Annotated[PlainText, Query(description="Words in the kind, message, actor or instance.")] = "",
+) -> EventPage:
+    """Return an application's newest matching events, even after it is deleted."""
+    found: list[AppEvent] = []
+    while len(found) <= limit and (batch := await context.store.events.list_before(app, before, _SCAN_BATCH_SIZE)):
+        found += [each for each in batch if component in (None, each.component) and _matches_search(each, search)]
+        before = batch[-1].id
+    if not found and not await context.store.events.list(app, limit=1):
+        await context.store.apps.get(app)
+    return EventPage(events=found[:limit], next_before=found[limit - 1].id if len(found) > limit else None)
 
 
 @router.get(
@@ -86,3 +120,8 @@ async def _follow_events(context: ContextDep, app: str, after: int) -> AsyncIter
             yield ServerSentEvent(event="event", data=event, id=str(event.id))
             after = event.id
         await asyncio.sleep(_POLL_INTERVAL_S)
+
+
+def _matches_search(event: AppEvent, search: str) -> bool:
+    text = " ".join((event.kind, event.message, event.actor, event.instance)).casefold()
+    return all(word in text for word in search.casefold().split())

@@ -161,7 +161,7 @@ async def _poll_instances(store: Store, app: str, component: str | None) -> list
 
 async def find_instances(store: Store, app: str, component: str | None) -> list[Instance]:
     """Return the instances of an application or component. Raises `NotFound` if either does not exist."""
-    records = await load_app_records(store, await store.apps.get(app), {})
+    records = await load_app_records(store, await store.apps.get(app))
     if component is None:
         return records.instances
     names = {i.component for i in records.instances} | {

@@ -91,9 +91,17 @@ class CreateAppBody(Value):
     url: str = Field(min_length=1, max_length=2048, examples=["https://github.com/user/shop.git"])
     name: AppName | None = Field(default=None, examples=["shop"])
     title: PlainText = ""
+    description: PlainText = ""
     ref: str = Field(default="", max_length=255, examples=["main"])
     credential: SecretName | None = Field(default=None, examples=["credentials/github"])
     subdir: PlainText = ""
+
+
+class AppPatch(Value):
+    """An application's new title and description. Null keeps the current text."""
+
+    title: PlainText | None = Field(default=None, examples=["Web Shop"])
+    description: PlainText | None = Field(default=None, examples=["Storefront and order processing"])
 
 
 class ImportBody(Value):

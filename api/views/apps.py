@@ -1,7 +1,8 @@
 """Read models of applications: desired state, running instances and addresses."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from datetime import datetime
 from typing import Literal, NamedTuple
 
 from pydantic import Field
@@ -11,6 +12,7 @@ from api.runs.status import WorkflowRunMonitor
 from iarnet.analysis_service.cache import find_analysis
 from iarnet.models.analysis import Analysis, AnalysisWarning
 from iarnet.models.app import App, AppStatus, Revision
+from iarnet.models.app_details import AppDetails
 from iarnet.models.base import Timestamp, Value
 from iarnet.models.component import Component, ComponentKind, Port
 from iarnet.models.deployment import ComponentProgress, Deployment
@@ -22,12 +24,25 @@ from iarnet.models.resources import Resources
 from iarnet.models.source import GitSource
 from iarnet.models.traffic import RecentTraffic, Service
 from iarnet.models.variables import get_app_variables
-from iarnet.monitoring.published_ports import load_entry_providers, select_published_services
-from iarnet.monitoring.waiting_components import load_waiting_components
+from iarnet.monitoring.published_ports import select_published_services
+from iarnet.monitoring.waiting_components import select_waiting_components
 from iarnet.planning.failover import WaitingComponent
+from iarnet.providers.base import LOCAL_PROVIDER_ID
 from iarnet.store.base import Store
 
 ComponentState = Literal["idle", "changing", "running", "degraded", "completed", "stopped", "failed"]
+AppType = Literal["web", "api", "worker", "database"]
+# In order of precedence: what users reach directly characterizes an application best.
+_APP_TYPES: dict[ComponentKind, AppType] = {
+    "web": "web",
+    "static": "web",
+    "api": "api",
+    "worker": "worker",
+    "job": "worker",
+    "database": "database",
+    "cache": "database",
+    "queue": "database",
+}
 _IN_PROGRESS_PHASES = {"waiting", "building", "pulling", "starting", "removing"}
 
 
@@ -72,11 +87,14 @@ class AppView(Value):
     """Status of an application.
 
     `status` describes what is running; `deployment` has the outcome of the last change. `addresses` maps each
-    component that publishes a port to its URL, such as `http://host:port`.
+    component that publishes a port to its URL, such as `http://host:port`. `type` is that of the main component, and
+    null until the repository has been analyzed. `last_deployed_at` is the end of the last successful deployment.
     """
 
     name: str = Field(examples=["shop"])
     title: str = ""
+    description: str = ""
+    type: AppType | None = None
     git: GitSource
     status: AppStatus
     commit: str | None = None
@@ -85,6 +103,7 @@ class AppView(Value):
     edges: tuple[Edge, ...] = ()
     addresses: dict[str, str] = Field(default={}, examples=[{"web": "http://localhost:32768"}])
     deployment: Deployment | None = None
+    last_deployed_at: Timestamp | None = None
     warnings: tuple[AnalysisWarning, ...] = ()
     traffic: AppTraffic | None = None
     created_at: Timestamp
@@ -103,6 +122,7 @@ class AppRecords:
     extra_components: tuple[Component, ...] = ()
     analysis: Analysis | None
     deployment: Deployment | None
+    last_deployed_at: datetime | None = None
     instances: list[Instance]
     services: list[Service]
     hosts: dict[str, str]
@@ -113,9 +133,7 @@ class AppRecords:
 async def load_app_view(context: ApiContext, name: str) -> AppView:
     """Load an application's view, with the live progress of a running deployment. Raises `NotFound`."""
     store = context.store
-    found = await load_app_records(
-        store, await store.apps.get(name), map_provider_hosts(await store.providers.list_states())
-    )
+    found = await load_app_records(store, await store.apps.get(name))
     if found.deployment:
         found = replace(
             found,
@@ -126,40 +144,54 @@ async def load_app_view(context: ApiContext, name: str) -> AppView:
     return build_app_view(found)
 
 
-async def load_app_views(store: Store) -> list[AppView]:
-    """Load the views of all applications."""
-    provider_hosts = map_provider_hosts(await store.providers.list_states())
-    return [build_app_view(await load_app_records(store, app, provider_hosts)) for app in await store.apps.list()]
+async def load_app_views(store: Store, apps: Sequence[App] | None = None) -> list[AppView]:
+    """Load the views of `apps`, or of all applications."""
+    records = await load_records_of_apps(store, await store.apps.list() if apps is None else apps)
+    return [build_app_view(each) for each in records]
 
 
-async def load_app_records(store: Store, app: App, provider_hosts: dict[str, str]) -> AppRecords:
+async def load_app_records(store: Store, app: App) -> AppRecords:
     """Load an application's records from the store."""
-    deployments = await store.deployments.list(app.name, limit=1)
-    revision = await load_current_revision(store, app)
-    instances = [i for i in await store.instances.list(app=app.name) if i.state != "removed"]
-    services = await store.traffic.list_services(app.name)
+    return (await load_records_of_apps(store, [app]))[0]
+
+
+async def load_records_of_apps(store: Store, apps: Sequence[App]) -> list[AppRecords]:
+    """Load the records of several applications, without a query for each."""
+    if not apps:
+        return []
+    providers = await store.providers.list_states()
+    hosts = map_provider_hosts(providers)
+    active = {state.info.id for state in providers if state.status == "active"}
+    found = await store.app_details.load(apps, LOCAL_PROVIDER_ID)
+    return [_build_records(details, hosts, active) for details in found]
+
+
+def _build_records(details: AppDetails, hosts: dict[str, str], active_providers: set[str]) -> AppRecords:
+    app, revision = details.app, details.revision
+    instances = [i for i in details.instances if i.state != "removed"]
+    waiting = []
+    if app.status == "degraded" and app.revision and revision:
+        waiting = select_waiting_components(revision, details.instances, details.volumes, active_providers)
     return AppRecords(
         app=app,
         revision=revision,
-        extra_components=await _load_extra_components(store, revision, instances) if revision else (),
-        analysis=await find_latest_analysis(store, app),
-        deployment=deployments[0] if deployments else None,
+        extra_components=_find_extra_components(revision, instances, details.instance_revisions) if revision else (),
+        analysis=details.analysis,
+        deployment=details.deployment,
+        last_deployed_at=details.last_deployed_at,
         instances=instances,
-        services=services,
-        entry_providers=await load_entry_providers(store, app.name, services),
-        hosts=provider_hosts,
-        waiting=tuple(await load_waiting_components(store, app.name, app.revision))
-        if app.status == "degraded"
-        else (),
+        services=details.services,
+        entry_providers=details.entry_providers,
+        hosts=hosts,
+        waiting=tuple(waiting),
     )
 
 
-async def _load_extra_components(
-    store: Store, revision: Revision, instances: Iterable[Instance]
+def _find_extra_components(
+    revision: Revision, instances: Iterable[Instance], by_number: Mapping[int, Revision]
 ) -> tuple[Component, ...]:
     declared = {component.name for component in revision.components}
-    revision_numbers = {i.component: i.revision for i in instances if i.component not in declared}
-    revisions = {name: await store.revisions.get(revision.app, number) for name, number in revision_numbers.items()}
+    revisions = {i.component: by_number.get(i.revision) for i in instances if i.component not in declared}
     return tuple(found for name, each in revisions.items() if each and (found := each.get_component(name)))
 
 
@@ -190,9 +222,14 @@ def build_app_view(records: AppRecords) -> AppView:
     own = tuple(_build_component_view(records, c) for c in source.components) if source else ()
     others = {c.name: c for c in (*_skipped_components(records), *records.extra_components)}
     components = (*own, *(_build_component_view(records, c) for c in others.values()))
+    main = select_main_component(source.components if source else ())
     return AppView(
-        **records.app.model_dump(include={"name", "title", "commit", "revision", "created_at", "updated_at"}),
+        **records.app.model_dump(
+            include={"name", "title", "description", "commit", "revision", "created_at", "updated_at"}
+        ),
         status=_status(records.app, own),
+        type=_APP_TYPES[main.kind] if main else None,
+        last_deployed_at=records.last_deployed_at,
         git=records.app.git,
         components=components,
         edges=source.edges if source else (),
@@ -200,6 +237,11 @@ def build_app_view(records: AppRecords) -> AppView:
         deployment=records.deployment,
         warnings=records.analysis.warnings if records.analysis else (),
     )
+
+
+def select_main_component(components: Iterable[Component]) -> Component | None:
+    """Return the component that characterizes an application: a website before an API, a worker or a database."""
+    return min(components, key=lambda component: [*_APP_TYPES].index(component.kind), default=None)
 
 
 def _skipped_components(records: AppRecords) -> list[Component]:

@@ -13,6 +13,7 @@ from typer.main import get_command
 from iarnet.cli.commands import (
     adopt,
     analyze,
+    app_details,
     apps,
     ca,
     changes,
@@ -205,7 +206,13 @@ def _build_app() -> typer.Typer:
         root.command(name, cls=PlainHelpCommand, epilog=_EPILOG)(command)
     root.command("exec", cls=PlainHelpCommand, context_settings={"allow_interspersed_args": False})(exec.exec_command)
     for group in (
-        _build_group("apps", "List applications.", ls=apps.list_apps),
+        _build_group(
+            "apps",
+            "List and describe applications.",
+            ls=apps.list_apps,
+            edit=app_details.edit_app,
+            diff=app_details.diff_revisions,
+        ),
         _build_group(
             "routes",
             "List and manage traffic routes.",

@@ -37,6 +37,7 @@ class App(Value):
 
     name: AppName
     title: str = ""
+    description: str = ""
     git: GitSource
     status: AppStatus = "idle"
     settings: AppOverrides = AppOverrides()

@@ -35,11 +35,11 @@ class SqlAppRepository:
         self._database = database
         self._clock = clock
 
-    async def create(self, name: str, git: GitSource, title: str = "") -> App:
+    async def create(self, name: str, git: GitSource, title: str = "", description: str = "") -> App:
         """Insert the app, or return the existing one, in a serializable transaction."""
         now = self._clock()
         return await self._database.write_serializable(
-            lambda c: create_app(c, name=name, git=git, title=title, now=now)
+            lambda c: create_app(c, name=name, git=git, title=title, description=description, now=now)
         )
 
     async def get(self, name: str) -> App:
@@ -68,6 +68,11 @@ class SqlAppRepository:
         """Replace the Git source, without an epoch check."""
         await self._update(name, None, git=git)
 
+    async def set_description(self, name: str, *, title: str | None, description: str | None) -> None:
+        """Update the columns that are not None, without an epoch check."""
+        values = {"title": title, "description": description}
+        await self._update(name, None, **{key: value for key, value in values.items() if value is not None})
+
     async def delete(self, name: str) -> None:
         """Delete the app with its leases, ports and dependent rows."""
         await self._database.write(lambda connection: delete_app(connection, name))
@@ -86,7 +91,9 @@ class SqlAppRepository:
         await self._database.write(work)
 
 
-def create_app(connection: Connection, *, name: str, git: GitSource, title: str, now: datetime) -> App:
+def create_app(
+    connection: Connection, *, name: str, git: GitSource, title: str, now: datetime, description: str = ""
+) -> App:
     """Insert an app, or return the existing one with this name and repository URL.
 
     Raises:
@@ -103,7 +110,9 @@ def create_app(connection: Connection, *, name: str, git: GitSource, title: str,
             hint=f"Manage it on {controller}, or choose another name.",
         )
     last = connection.scalar(select(func.max(deployments.c.epoch)).where(deployments.c.app == name))
-    app = _new_app(name=name, title=title, git=git, epoch=last or 0, created_at=now, updated_at=now)
+    app = _new_app(
+        name=name, title=title, description=description, git=git, epoch=last or 0, created_at=now, updated_at=now
+    )
     connection.execute(apps.insert().values({key: getattr(app, key) for key in App.model_fields}))
     return app
 

@@ -12,6 +12,7 @@ from typing import Protocol
 from iarnet.models.activity_io import BeginChangeInput
 from iarnet.models.analysis import Analysis
 from iarnet.models.app import App, AppEvent, AppOverrides, AppStatus, Revision
+from iarnet.models.app_details import AppDetails
 from iarnet.models.app_traffic import AppMesh, AppTraffic, BorrowedTraffic
 from iarnet.models.control import AppState, ControlEntry
 from iarnet.models.deployment import Deployment, DeploymentFailure, DeploymentProgress, DeploymentStatus
@@ -20,7 +21,7 @@ from iarnet.models.instance import Instance, InstanceSpec
 from iarnet.models.lease import HostPort, Lease
 from iarnet.models.network import Peer
 from iarnet.models.peer_feed import DiscoveredProvider, PeerChangeBatch, PeerTableSize
-from iarnet.models.plan import Plan
+from iarnet.models.plan import ChangeCause, Plan
 from iarnet.models.provider import ProviderRegistration, ProviderState
 from iarnet.models.resources import Resources
 from iarnet.models.sharing import PeerLease, Scope
@@ -38,7 +39,7 @@ MAX_CLOCK_SKEW = timedelta(minutes=1)
 class AppRepository(Protocol):
     """Storage of applications."""
 
-    async def create(self, name: str, git: GitSource, title: str = "") -> App:
+    async def create(self, name: str, git: GitSource, title: str = "", description: str = "") -> App:
         """Create an app, or return the existing one with this name and repository unchanged.
 
         Raises:
@@ -68,6 +69,9 @@ class AppRepository(Protocol):
     async def set_git(self, name: str, git: GitSource) -> None:
         """Replace an app's Git source."""
 
+    async def set_description(self, name: str, *, title: str | None, description: str | None) -> None:
+        """Replace an app's title and description. None keeps the stored text."""
+
     async def delete(self, name: str) -> None:
         """Delete an app and all its records except events, deployments, volumes and secrets.
 
@@ -80,6 +84,17 @@ class AppRepository(Protocol):
 
         An app is unused if it still equals `app`, has no imported commit, and no run other than `run_id` is deploying
         it.
+        """
+        ...
+
+
+class AppDetailsRepository(Protocol):
+    """Read access to the current records of applications."""
+
+    async def load(self, apps: Sequence[App], local_provider_id: str) -> list[AppDetails]:
+        """Return the records of each app, in order, without a query for each.
+
+        Plans are read only for apps with a service on another provider than `local_provider_id`.
         """
         ...
 
@@ -123,8 +138,16 @@ class DeploymentRepository(Protocol):
         """Return the deployment that a workflow run started, or None."""
         ...
 
-    async def list(self, app: str, limit: int = 50) -> list[Deployment]:
-        """Return an app's deployments, newest first."""
+    async def list(
+        self,
+        app: str,
+        limit: int = 50,
+        *,
+        before: int | None = None,
+        status: DeploymentStatus | None = None,
+        cause: ChangeCause | None = None,
+    ) -> list[Deployment]:
+        """Return an app's deployments, newest first. `before` selects those with a lower number."""
         ...
 
     async def get_last_successful_epoch(self, app: str) -> int:
@@ -191,6 +214,10 @@ class EventRepository(Protocol):
 
     async def list(self, app: str | None = None, after: int = 0, limit: int = 200) -> list[AppEvent]:
         """Return the events with an ID greater than `after`, oldest first. An empty `app` selects node events."""
+        ...
+
+    async def list_before(self, app: str, before: int, limit: int) -> Sequence[AppEvent]:
+        """Return the events with an ID less than `before`, newest first."""
         ...
 
     async def save_build_log(self, app: str, component: str, image: str, lines: tuple[str, ...]) -> None:
@@ -626,6 +653,10 @@ class Store(Protocol):
     @property
     def apps(self) -> AppRepository:
         """Applications."""
+
+    @property
+    def app_details(self) -> AppDetailsRepository:
+        """The current records of many applications at once."""
 
     @property
     def deployments(self) -> DeploymentRepository:

@@ -26,6 +26,7 @@ SUPERSEDED_FAILURE = DeploymentFailure(
 
 _DEPLOYMENTS = select(*(column for column in deployments.c if column.name not in ("plan", "request")))
 _NEWEST_FIRST = _DEPLOYMENTS.order_by(deployments.c.number.desc()).limit(bindparam("limit"))
+_NEWEST_BEFORE = _NEWEST_FIRST.where(deployments.c.number < bindparam("before"))
 _LAST_SUCCESSFUL_EPOCH = select(func.max(deployments.c.epoch)).where(deployments.c.status == "succeeded")
 _DEPLOYED_REVISIONS = select(deployments.c.revision).where(
     deployments.c.status == "succeeded", deployments.c.revision > 0
@@ -78,9 +79,22 @@ class SqlDeploymentRepository:
         """Look up a deployment by its unique run ID."""
         return await self._database.read(lambda connection: _find_by_run(connection, run_id))
 
-    async def list(self, app: str, limit: int = 50) -> list[Deployment]:
-        """Read an app's newest deployments, without their plans and requests."""
-        return await self._database.read(lambda c: [_row_to_deployment(row) for row in _select_newest(c, app, limit)])
+    async def list(
+        self,
+        app: str,
+        limit: int = 50,
+        *,
+        before: int | None = None,
+        status: DeploymentStatus | None = None,
+        cause: ChangeCause | None = None,
+    ) -> list[Deployment]:
+        """Read an app's newest matching deployments, without their plans and requests."""
+        query, page = _NEWEST_FIRST if before is None else _NEWEST_BEFORE, {"limit": limit, "before": before}
+        return await self._database.read(
+            lambda c: [
+                _row_to_deployment(row) for row in select_rows(c, query, page, app=app, status=status, cause=cause)
+            ]
+        )
 
     async def get_last_successful_epoch(self, app: str) -> int:
         """Read the highest epoch of the successful deployments, or 0."""
@@ -194,8 +208,8 @@ def _find_by_run(connection: Connection, run_id: str) -> Deployment | None:
     return _row_to_deployment(row) if row else None
 
 
-def _select_newest(connection: Connection, app: str, limit: int = 1) -> Result[Any]:
-    return select_rows(connection, _NEWEST_FIRST, {"limit": limit}, app=app)
+def _select_newest(connection: Connection, app: str) -> Result[Any]:
+    return select_rows(connection, _NEWEST_FIRST, {"limit": 1}, app=app)
 
 
 def _row_to_deployment(row: Row[Any]) -> Deployment:

@@ -25,6 +25,12 @@ _EVENTS_AFTER = (
 )
 # Quotes within a JSON string are escaped, so a peer's text cannot match.
 _IS_PEER_EVENT = (events.c.app == "") & type_coerce(events.c.event, Text).contains('"kind":"peer.')
+_EVENTS_BEFORE = (
+    select(events.c.id, events.c.actor, events.c.event)
+    .where(events.c.id < bindparam("before"))
+    .order_by(events.c.id.desc())
+    .limit(bindparam("limit"))
+)
 _BUILD_LOG = select(build_logs.c.lines)
 _BUILD_LOGS_SINCE = select(build_logs.c.component, build_logs.c.lines).where(
     build_logs.c.written_at >= bindparam("since")
@@ -48,6 +54,13 @@ class SqlEventRepository:
         page = {"after": after, "limit": limit}
         return await self._database.read(
             lambda c: [_row_to_event(row) for row in select_rows(c, _EVENTS_AFTER, page, app=app)]
+        )
+
+    async def list_before(self, app: str, before: int, limit: int) -> Sequence[AppEvent]:
+        """Read up to `limit` events before the ID `before`, newest first."""
+        page = {"before": before, "limit": limit}
+        return await self._database.read(
+            lambda c: [_row_to_event(row) for row in select_rows(c, _EVENTS_BEFORE, page, app=app)]
         )
 
     async def save_build_log(self, app: str, component: str, image: str, lines: tuple[str, ...]) -> None:

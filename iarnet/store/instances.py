@@ -83,7 +83,7 @@ class SqlInstanceRepository:
 
         def work(connection: Connection) -> list[Instance]:
             rows = select_rows(connection, query, {"names": names}, app=app, provider_id=provider_id)
-            return [row.instance or _pending_instance(row) for row in rows]
+            return [row_to_instance(row) for row in rows]
 
         return await self._database.read(work)
 
@@ -96,6 +96,12 @@ class SqlInstanceRepository:
                 release_leases(connection, [lease])
 
         await self._database.write(work)
+
+
+def row_to_instance(row: Row[Any]) -> Instance:
+    """Return the reported state in a row of `instances`, or a pending instance if there is none."""
+    reported: Instance | None = row.instance
+    return reported or _pending_instance(row)
 
 
 def _name_conflict_error(spec: InstanceSpec, holder: str) -> SpecMismatch:

@@ -50,12 +50,12 @@ class SqlRevisionRepository:
 
     async def save_analysis(self, app: str, analysis: Analysis) -> None:
         """Upsert an analysis by app, tree and variables."""
-        key = {"app": app, "tree": _analysis_key(analysis.tree, analysis.variables_digest)}
+        key = {"app": app, "tree": format_analysis_key(analysis.tree, analysis.variables_digest)}
         await self._database.write(lambda connection: upsert_row(connection, analyses, key, {"analysis": analysis}))
 
     async def get_analysis(self, app: str, tree: str, variables_digest: str = "") -> Analysis | None:
         """Read the analysis of a tree, or None."""
-        key = _analysis_key(tree, variables_digest)
+        key = format_analysis_key(tree, variables_digest)
         return await self._database.read(lambda c: select_rows(c, _ANALYSES, app=app, tree=key).scalar())
 
     async def save(self, revision: Revision) -> None:
@@ -85,8 +85,8 @@ class SqlRevisionRepository:
         )
 
 
-def _analysis_key(tree: str, variables_digest: str) -> str:
-    """Put the digest first, because a tree can end in any directory name."""
+def format_analysis_key(tree: str, variables_digest: str) -> str:
+    """Return the stored key of an analysis. The digest is first, because a tree can end in any directory name."""
     return f"{variables_digest}@{tree}" if variables_digest else tree
 
 

@@ -1,5 +1,6 @@
 """The SQLAlchemy implementation of the store."""
 
+from iarnet.store.app_details import SqlAppDetailsRepository
 from iarnet.store.apps import SqlAppRepository
 from iarnet.store.base import Clock
 from iarnet.store.controls import SqlControlRepository
@@ -26,6 +27,7 @@ class SqlStore:
     def __init__(self, database: Database, clock: Clock) -> None:
         self._database = database
         self.apps = SqlAppRepository(database, clock)
+        self.app_details = SqlAppDetailsRepository(database)
         self.deployments = SqlDeploymentRepository(database, clock)
         self.revisions = SqlRevisionRepository(database, clock)
         self.events = SqlEventRepository(database, clock)

@@ -63,6 +63,7 @@ apps = Table(
     Column("epoch", BigInteger, nullable=False),
     Column("created_at", UtcDateTime, nullable=False),
     Column("updated_at", UtcDateTime, nullable=False),
+    Column("description", Text, nullable=False, server_default=text("''")),
 )
 
 # No foreign key: deployments and events outlive their app, so that numbers and epochs are never reused.

@@ -81,10 +81,23 @@ def start_import(
     return started
 
 
-def list_apps(ctx: typer.Context) -> None:
+def list_apps(
+    ctx: typer.Context,
+    search: Annotated[
+        str, typer.Option(metavar="TEXT", help="Words in the name, title, description, repository URL or ref.")
+    ] = "",
+    status: Annotated[
+        list[str] | None,
+        typer.Option("--status", metavar="STATUS", help="Status, such as running or failed. Repeatable."),
+    ] = None,
+    limit: Annotated[int | None, typer.Option(metavar="N", help="Show at most N applications.", min=1)] = None,
+    offset: Annotated[int, typer.Option(metavar="N", help="Skip the first N applications.", min=0)] = 0,
+) -> None:
     """List applications."""
     session = get_session(ctx)
-    found = session.client.get("apps")
+    found = session.client.get(
+        "apps", search=search or None, status=status or None, limit=limit, offset=offset or None
+    )
     if session.output.json:
         return session.output.print_json(found)
     rows = [
@@ -98,9 +111,14 @@ def list_apps(ctx: typer.Context) -> None:
         )
         for a in found["apps"]
     ]
+    if not rows and (search or status or offset):
+        return session.output.print_text("No applications match.")
     if not rows:
         return session.output.print_text("No applications. Deploy one with `iarnet deploy URL`.")
-    return session.output.print_table(("app", "status", "revision", "last deployment", "address", "repository"), rows)
+    session.output.print_table(("app", "status", "revision", "last deployment", "address", "repository"), rows)
+    if limit or offset:
+        session.output.print_text(f"{offset + 1}-{offset + len(rows)} of {found['total']}", style="dim")
+    return None
 
 
 def show_status(

@@ -110,7 +110,7 @@ class Cluster(PlanningHarness):
         return sorted(i.provider_id for i in found if i.component == component and i.state == "running")
 
     async def view(self) -> AppView:
-        return build_app_view(await load_app_records(self.store, await self.store.apps.get("shop"), {}))
+        return build_app_view(await load_app_records(self.store, await self.store.apps.get("shop")))
 
     async def _set_status(self, id: str, status: ProviderStatus) -> None:
         await self.set_provider_status(**{id: status})

@@ -343,7 +343,7 @@ async def test_skipped_components_wait_for_full_deployment(harness: PlanningHarn
     assert [
         c.name
         for c in build_app_view(
-            await load_app_records(harness.store, await harness.store.apps.get("shop"), {})
+            await load_app_records(harness.store, await harness.store.apps.get("shop"))
         ).components
     ] == [
         "api",

@@ -1,0 +1,74 @@
+"""The `/api/applications` and `/api/deploy` routes of the unversioned compatibility API."""
+
+from typing import Literal
+
+from fastapi import APIRouter, Response
+
+from api.deps import ContextDep, StarterDep
+from api.errors import error_responses
+from api.permissions import require
+from api.routes.changes import deploy_app, start_app
+from api.runs.starter import RunAccepted
+from api.schemas.compat_application import Application, to_application
+from api.views.apps import load_app_records, load_records_of_apps
+from iarnet.errors import ChangeInProgress, NotFound, PrerequisiteMissing
+from iarnet.models.base import AppName, Value
+
+router = APIRouter(prefix="/api", tags=["compat"])
+
+
+class CompatDeployBody(Value):
+    """The application to run."""
+
+    id: AppName
+
+
+class CompatDeployAccepted(RunAccepted):
+    """A started deployment."""
+
+    id: AppName
+    status: Literal["deploying"] = "deploying"
+
+
+@router.get(
+    "/applications",
+    operation_id="compatApplications",
+    summary="List applications",
+    responses=error_responses(),
+    dependencies=[require("app.read", "app")],
+)
+async def list_applications(context: ContextDep) -> list[Application]:
+    """Return every application with its configuration and status."""
+    return [
+        to_application(each) for each in await load_records_of_apps(context.store, await context.store.apps.list())
+    ]
+
+
+@router.get(
+    "/applications/{app}",
+    operation_id="compatApplication",
+    summary="Get an application",
+    responses=error_responses(NotFound),
+    dependencies=[require("app.read", "app")],
+)
+async def get_application(app: AppName, context: ContextDep) -> Application:
+    """Return an application's configuration and status."""
+    return to_application(await load_app_records(context.store, await context.store.apps.get(app)))
+
+
+@router.post(
+    "/deploy",
+    operation_id="compatDeploy",
+    summary="Run an application",
+    status_code=202,
+    responses=error_responses(NotFound, ChangeInProgress, PrerequisiteMissing),
+    dependencies=[require("app.deploy", "app")],
+)
+async def run_application(
+    body: CompatDeployBody, context: ContextDep, starter: StarterDep, response: Response
+) -> CompatDeployAccepted:
+    """Start a stopped application at its last revision, or deploy the latest commit of any other."""
+    app = await context.store.apps.get(body.id)
+    start = start_app if app.status == "stopped" and app.revision else deploy_app
+    run = await start(app.name, context, starter, response)
+    return CompatDeployAccepted(id=app.name, **run.model_dump())

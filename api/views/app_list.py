@@ -1,0 +1,52 @@
+"""Search, status filter and paging of the list of applications."""
+
+from collections import Counter
+from collections.abc import Collection
+from typing import Literal, get_args
+
+from pydantic import Field
+
+from api.views.apps import AppView, load_app_views
+from iarnet.models.app import App, AppStatus
+from iarnet.models.base import Value
+from iarnet.store.base import Store
+
+AppOrder = Literal["name", "updated"]
+
+
+class AppList(Value):
+    """A page of applications.
+
+    `total` is the number of matching applications on all pages. `counts` has the number of applications in each
+    status, after the search but before the status filter.
+    """
+
+    apps: list[AppView]
+    total: int = Field(examples=[25])
+    counts: dict[AppStatus, int] = Field(examples=[{"running": 18, "stopped": 5, "failed": 2}])
+
+
+async def load_app_list(
+    store: Store, *, search: str, statuses: Collection[AppStatus], order: AppOrder, offset: int, limit: int
+) -> AppList:
+    """Load a page of applications. The number of queries does not depend on the number of applications."""
+    apps = [app for app in await store.apps.list() if _matches_search(app, search)]
+    # After a failed deployment, the reported status depends on the instances.
+    views = {view.name: view for view in await load_app_views(store, [app for app in apps if app.status == "failed"])}
+    status = {app.name: views.get(app.name, app).status for app in apps}
+    matching = [app for app in apps if not statuses or status[app.name] in statuses]
+    if order == "updated":
+        matching.sort(key=lambda app: app.updated_at, reverse=True)
+    page = matching[offset:][:limit]
+    views |= {view.name: view for view in await load_app_views(store, [a for a in page if a.name not in views])}
+    counts = Counter(status.values())
+    return AppList(
+        apps=[views[app.name] for app in page],
+        total=len(matching),
+        counts={each: counts[each] for each in get_args(AppStatus)},
+    )
+
+
+def _matches_search(app: App, search: str) -> bool:
+    text = " ".join((app.name, app.title, app.description, app.git.url, app.git.ref)).casefold()
+    return all(word in text for word in search.casefold().split())
