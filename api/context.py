@@ -14,7 +14,7 @@ from iarnet.control.adoption import AdoptionService
 from iarnet.gateway.base import Gateway
 from iarnet.models.analysis import Analysis
 from iarnet.models.provider import ProviderHealth, ProviderRegistration
-from iarnet.models.source import GitSource
+from iarnet.models.source import GitSource, RemoteRefs
 from iarnet.models.workflow_io import ReplayReport
 from iarnet.monitoring.published_ports import PublishedPortChecker
 from iarnet.network.base import NetworkControl
@@ -35,6 +35,7 @@ class ApiContext:
     Attributes:
         replay: Replays a run, given a workflow ID and a run ID (None for the latest run).
         analyze: Analyzes a repository with the given application variables, without importing it.
+        list_refs: Lists the branches and tags of a repository, without importing it.
         network: None in a process that serves only the API.
         membership: None in a process that runs no network (`iarnet api`).
         leases: None in a process that runs no network.
@@ -61,6 +62,7 @@ class ApiContext:
     remove_provider: Callable[[str], Awaitable[None]]
     replay: Callable[[str, str | None], Awaitable[ReplayReport]]
     analyze: Callable[[GitSource, Mapping[str, str]], Awaitable[Analysis]]
+    list_refs: Callable[[GitSource], Awaitable[RemoteRefs]] | None = None
     network: NetworkControl | None = None
     membership: "Membership | None" = None
     leases: LeaseService | None = None

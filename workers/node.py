@@ -644,6 +644,7 @@ def _create_api_context(
         remove_provider=supervisor.remove,
         replay=partial(replay.replay_workflow, connected.client),
         analyze=analysis.create_one_off_analyzer(settings, adapters.secrets).analyze,
+        list_refs=adapters.sources.list_refs,
         network=network,
         leases=adapters.sharing.leases if network else None,
         adoption=adapters.control.adoption if network else None,

@@ -17,6 +17,7 @@ from iarnet.models.variables import get_app_variables
 from iarnet.models.workflow_io import ChangeRequest
 from iarnet.planning.dependency_graph import dependency_closure, topological_order
 from iarnet.planning.desired_state import (
+    check_has_components,
     check_required_variables,
     scope_component_to_app,
     validate_component,
@@ -34,8 +35,8 @@ from iarnet.store.base import Clock, Store
 ImageNamer = Callable[[str, SourceTree, BuildSpec], str]
 """Maps (application, source tree, build) to an image name that changes whenever the build inputs change."""
 
-OverrideApplier = Callable[[Analysis, AppOverrides], Analysis]
-"""Applies the user's overrides to an analysis."""
+OverrideApplier = Callable[[Analysis, AppOverrides, str], Analysis]
+"""Applies the user's overrides to an analysis of the named application."""
 
 _STARTING_CAUSES = ("start", "scale", "configure", "retry")
 """Causes with which a user starts the revision that ran last."""
@@ -228,7 +229,9 @@ class RevisionResolver:
         resized = _filter_overrides(
             merge_overrides(AppOverrides(), request), lambda name: name in old.skipped_components
         )
-        varied = self._override_analysis(Analysis(tree=old.tree, components=old.components), resized).components
+        varied = self._override_analysis(
+            Analysis(tree=old.tree, components=old.components), resized, app.name
+        ).components
         selected = {c.name for c in new.components} - old.skipped_components.keys()
         merged = build_partial_revision(new, selected, old.model_copy(update={"components": varied}))
         return merged.model_copy(update={"settings": overrides})
@@ -288,7 +291,9 @@ class RevisionResolver:
         """Build a revision of all components, with a placeholder number. `previous` determines the volume keys."""
         source, analysis = await self._load_analysis(app, commit, overrides)
         components = tuple(scope_component_to_app(app.name, c, analysis.edges) for c in analysis.components)
-        overridden = self._override_analysis(analysis.model_copy(update={"components": components}), overrides)
+        overridden = self._override_analysis(
+            analysis.model_copy(update={"components": components}), overrides, app.name
+        )
         components = tuple(map(with_build_args, overridden.components))
         revision = Revision(
             app=app.name,
@@ -360,6 +365,7 @@ class RevisionResolver:
 
 
 def _validate(revision: Revision) -> Revision:
+    check_has_components(revision.app, revision.components)
     for component in revision.components:
         validate_component(revision.app, component)
     topological_order((c.name for c in revision.components), revision.edges)

@@ -1,4 +1,4 @@
-"""Route that analyzes a repository without importing it."""
+"""Routes that inspect a repository without importing it."""
 
 import asyncio
 
@@ -26,9 +26,11 @@ from iarnet.errors import (
     SourceError,
     SourceTooLarge,
 )
+from iarnet.models.base import Value
+from iarnet.models.source import RemoteRefs
 from iarnet.models.variables import create_placeholder_references
 
-router = APIRouter(prefix="/api/v1/analyses", tags=["analysis"])
+router = APIRouter(prefix="/api/v1", tags=["analysis"])
 
 _ANALYSIS_TIMEOUT_S = 300.0
 
@@ -42,8 +44,33 @@ class AnalysisBody(VariablesBody):
     subdir: PlainText = ""
 
 
+class RefsBody(Value):
+    """Repository whose refs to list. `credential` names a stored secret."""
+
+    url: str = Field(min_length=1, max_length=2048, examples=["https://github.com/user/shop.git"])
+    credential: SecretName | None = Field(default=None, examples=["credentials/github"])
+
+
 @router.post(
-    "",
+    "/refs",
+    operation_id="listRefs",
+    summary="List a repository's branches and tags",
+    responses=error_responses(
+        InvalidUrl, NotFound, PrerequisiteMissing, RepositoryNotFound, AccessDenied, SourceError
+    ),
+    dependencies=[require("analysis.run", "node")],
+)
+async def list_refs(body: RefsBody, context: ContextDep) -> RemoteRefs:
+    """Return the branches and tags of a repository, under the same URL and credential rules as an import."""
+    git = build_git_source(body.url, "", body.credential)
+    await check_credential_exists(context.secrets, body.credential)
+    if context.list_refs is None:
+        raise PrerequisiteMissing("This process has no access to Git.", hint="Send the request to a node.")
+    return await context.list_refs(git)
+
+
+@router.post(
+    "/analyses",
     operation_id="analyzeRepository",
     summary="Analyze a repository",
     response_model=AnalysisDocument,

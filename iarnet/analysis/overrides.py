@@ -5,7 +5,7 @@ A component's own variable takes precedence over an application variable.
 """
 
 import re
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
 from typing import Any, get_args
 
 from pydantic import ValidationError
@@ -17,6 +17,13 @@ from iarnet.analysis.declarations.quantities import (
     parse_duration_s,
     parse_entrypoint,
     parse_memory_bytes,
+)
+from iarnet.analysis.graph_overrides import (
+    GRAPH_FIELDS,
+    add_and_remove_components,
+    connect_components,
+    is_graph_key,
+    list_removed_components,
 )
 from iarnet.errors import InvalidComponent, InvalidInput
 from iarnet.models.analysis import Analysis, Evidence
@@ -49,19 +56,25 @@ _GROUPS = {
 }
 
 
-def apply_overrides(analysis: Analysis, overrides: AppOverrides) -> Analysis:
+def apply_overrides(analysis: Analysis, overrides: AppOverrides, app: str = "") -> Analysis:
     """Return the analysis with the overrides applied.
 
     Each override is recorded as evidence with the detector `user`, or `startup` for a value observed at startup.
+    The overrides of a removed component are ignored. The generated secrets of added components are named below the
+    application `app` or, without it, relative to the application as in an analysis.
 
     Raises:
         InvalidInput: A component or field is unknown, or a value is malformed.
     """
+    analysis = add_and_remove_components(analysis, overrides.values, app)
+    removed = list_removed_components(overrides.values)
     components = {c.name: _with_app_variables(c, analysis, overrides) for c in analysis.components}
     evidence = list(analysis.evidence)
     observed = {k: v for k, v in overrides.observed.items() if k not in overrides.values}
     observed = {k: v for k, v in observed.items() if k.partition(".")[0] in components}
-    for key, value in _select_component_keys(observed | overrides.values).items():
+    for key, value in _select_component_keys(observed | overrides.values, removed).items():
+        if is_graph_key(key):
+            continue
         name, field = _parse_key(key, components)
         before = components[name].port
         components[name] = _apply_override(components[name], field, value, key)
@@ -70,7 +83,7 @@ def apply_overrides(analysis: Analysis, overrides: AppOverrides) -> Analysis:
         detector = "startup" if key in observed else "user"
         visible_value = "" if ".env." in key else value
         evidence.append(Evidence(fact=key, value=visible_value, file="overrides", detector=detector))
-    for key, secret in _select_component_keys(overrides.secrets).items():
+    for key, secret in _select_component_keys(overrides.secrets, removed).items():
         name, field = _parse_key(key, components)
         if field.startswith("file."):
             components[name] = _with_file(components[name], field.removeprefix("file."), secret, key)
@@ -82,7 +95,7 @@ def apply_overrides(analysis: Analysis, overrides: AppOverrides) -> Analysis:
             raise InvalidInput(f"{key} cannot be set from a secret.", where=key, hint=hint)
         evidence.append(Evidence(fact=key, value=f"secret {secret}", file="overrides", detector="user"))
     changed = {"components": tuple(components.values()), "evidence": tuple(evidence)}
-    return analysis.model_copy(update=changed)
+    return connect_components(analysis.model_copy(update=changed), overrides.values)
 
 
 def validate_override_values(values: Mapping[str, str]) -> None:
@@ -94,6 +107,7 @@ def validate_override_values(values: Mapping[str, str]) -> None:
         InvalidInput: A field is unknown or a value is malformed.
     """
     names = {key.partition(".")[0] for key, value in _select_component_keys(values).items() if value}
+    names |= {key.rpartition(".")[2] for key in values if key.partition(".")[2].startswith("needs.")}
     placeholders = tuple(Component(name=name, kind="web", image="any", ports=(Port(port=80),)) for name in names)
     overrides = AppOverrides(values={key: value for key, value in values.items() if value})
     apply_overrides(Analysis(tree="", components=placeholders), overrides)
@@ -119,8 +133,9 @@ def _with_app_variables(component: Component, analysis: Analysis, overrides: App
     return component
 
 
-def _select_component_keys(overrides: Mapping[str, str]) -> dict[str, str]:
-    return {key: value for key, value in overrides.items() if not key.startswith(format_variable_key(""))}
+def _select_component_keys(overrides: Mapping[str, str], removed: Collection[str] = ()) -> dict[str, str]:
+    prefixes = (format_variable_key(""), *(f"{name}." for name in removed))
+    return {key: value for key, value in overrides.items() if not key.startswith(prefixes)}
 
 
 def _parse_key(key: str, components: dict[str, Component]) -> tuple[str, str]:
@@ -130,7 +145,9 @@ def _parse_key(key: str, components: dict[str, Component]) -> tuple[str, str]:
     known = (*_FIELD_SETTERS, *(f"{group}.{part}" for group, parts in _GROUPS.items() for part in parts))
     if field not in known and not field.startswith(("env.", "file.")):
         raise InvalidInput(
-            f"Unknown component field {field!r}.", where=key, hint=did_you_mean(field, [*known, "env.NAME"])
+            f"Unknown component field {field!r}.",
+            where=key,
+            hint=did_you_mean(field, [*known, *GRAPH_FIELDS, "env.NAME"]),
         )
     return name, field
 

@@ -30,6 +30,7 @@ from iarnet.cli.commands import (
     providers,
     reconcile,
     registries,
+    repository,
     secrets,
     temporal,
     traffic,
@@ -46,7 +47,7 @@ GLOBAL_OPTIONS = {"--json": 0, "--server": 1, "--token": 1, "--config": 1, "--da
 """Global options and the number of values that each takes."""
 _EPILOG = "Global options: --json, --server, --token, --config, --data-dir. See `iarnet --help`."
 HELP_SECTIONS = {
-    "Deploy": ("deploy", "import", "analyze", "plan", "retry", "rollback", "cancel"),
+    "Deploy": ("deploy", "import", "branches", "analyze", "plan", "export", "retry", "rollback", "cancel"),
     "Manage applications": ("start", "stop", "restart", "scale", "exec", "delete", "env", "secrets", "volumes"),
     "Inspect": ("apps", "status", "logs", "events", "why", "replay"),
     "Traffic": ("domains", "routes", "endpoints", "ca"),
@@ -176,8 +177,10 @@ def _build_app() -> typer.Typer:
     commands: dict[str, Any] = {
         "deploy": changes.deploy_app,
         "import": apps.import_app,
+        "branches": repository.list_branches,
         "analyze": analyze.analyze,
         "plan": apps.show_plan,
+        "export": repository.export_app,
         "retry": changes.retry_app,
         "rollback": changes.roll_back_app,
         "cancel": changes.cancel_change,

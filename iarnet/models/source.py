@@ -38,3 +38,11 @@ class SourceSnapshot(Value):
     def app_tree(self) -> str:
         """The application's tree in Git notation, `tree` or `tree:subdir`. It is the key of the analysis."""
         return f"{self.tree}:{self.git.subdir}" if self.git.subdir else self.tree
+
+
+class RemoteRefs(Value):
+    """The branches and tags of a remote repository, sorted by name. `default_branch` is empty if it has none."""
+
+    default_branch: str = Field(examples=["main"])
+    branches: tuple[str, ...] = Field(examples=[["develop", "main"]])
+    tags: tuple[str, ...] = Field(examples=[["v1.0.0"]])

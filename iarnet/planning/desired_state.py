@@ -3,7 +3,7 @@
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import TypeVar
 
-from iarnet.errors import InvalidComponent, MissingVariable
+from iarnet.errors import InvalidComponent, MissingVariable, NothingToRun
 from iarnet.models.analysis import RequiredVariable
 from iarnet.models.app import Revision
 from iarnet.models.component import BROWSER_ENV_PREFIXES, UNPRIVILEGED_CAPABILITIES, Component, EnvVar
@@ -66,6 +66,13 @@ def check_required_variables(app: str, missing: Sequence[RequiredVariable]) -> N
         hint=f"Run `iarnet env set {app} {' '.join(assignments)}` (with --secret for secrets) before you deploy, or "
         f"repeat the deployment with `--env {' --env '.join(assignments)}`.",
     )
+
+
+def check_has_components(app: str, components: Sequence[Component]) -> None:
+    """Raise `NothingToRun` if overrides have removed every component."""
+    if not components:
+        hint = f"Keep at least one component, or stop the application with `iarnet stop {app}`."
+        raise NothingToRun(f"The overrides remove every component of {app}.", where=app, hint=hint)
 
 
 def validate_component(app: str, component: Component) -> None:

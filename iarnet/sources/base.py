@@ -5,7 +5,7 @@ from collections.abc import AsyncIterator, Sequence
 from dataclasses import dataclass
 from typing import IO, Protocol
 
-from iarnet.models.source import GitSource, SourceSnapshot
+from iarnet.models.source import GitSource, RemoteRefs, SourceSnapshot
 
 
 class SourceTree(Protocol):
@@ -46,6 +46,10 @@ class SourceStore(Protocol):
 
         Raises `InvalidUrl`, `RepositoryNotFound`, `RefNotFound`, `AccessDenied` or `SourceError`.
         """
+        ...
+
+    async def list_refs(self, git: GitSource) -> RemoteRefs:
+        """List the repository's branches and tags. Raises the same errors as `resolve`."""
         ...
 
     async def fetch(self, app: str, git: GitSource, commit: str) -> SourceSnapshot:

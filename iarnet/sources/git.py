@@ -21,7 +21,7 @@ from iarnet.errors import (
     SourceTooLarge,
 )
 from iarnet.models.base import AppName
-from iarnet.models.source import GitSource, SourceSnapshot
+from iarnet.models.source import GitSource, RemoteRefs, SourceSnapshot
 from iarnet.observability.tracing import trace_methods
 from iarnet.runtime.ssrf_guard import HostAllowlist
 from iarnet.secrets.base import SecretStore
@@ -113,6 +113,11 @@ class GitSourceStore:
         ref = validate_ref(git.ref)
         async with self._timeout(), self._remotes.open(git.url, git.credential) as remote:
             return ref.lower() if is_full_sha(ref) else await find_commit(remote, ref)
+
+    async def list_refs(self, git: GitSource) -> RemoteRefs:
+        """List the repository's branches and tags without fetching it."""
+        async with self._timeout(), self._remotes.open(git.url, git.credential) as remote:
+            return await remote.list_branches_and_tags()
 
     async def fetch(self, app: str, git: GitSource, commit: str) -> SourceSnapshot:
         """Fetch a commit and its submodules unless they are already stored, and return its metadata."""

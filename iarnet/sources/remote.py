@@ -12,6 +12,7 @@ from pathlib import Path
 from urllib.parse import unquote, urlsplit
 
 from iarnet.errors import IarnetError, InvalidInput, InvalidUrl, PrerequisiteMissing, RepositoryNotFound, SourceError
+from iarnet.models.source import RemoteRefs
 from iarnet.runtime.ssrf_guard import (
     GIT_HINT,
     HostAllowlist,
@@ -37,6 +38,7 @@ from iarnet.sources.subprocess_runner import ProcessResult, run_process
 from iarnet.sources.url import RepositoryUrl, parse_repository_url
 
 _MAX_ATTEMPTS = 4
+_MAX_LISTED_REFS = 5000
 _LOCATION = re.compile(r"<= Recv header: location: (\S+)", re.IGNORECASE)
 _UPLOAD_PACK_SUFFIX = re.compile(r"/info/refs\?service=git-upload-pack$")
 # Git tries these suffixes when it opens a local repository.
@@ -183,6 +185,19 @@ class GitRemote:
         result = await self._run_git(lambda url: ["ls-remote", "-q", "--", url, *patterns])
         lines = (line.split("\t", 1) for line in result.stdout.decode("utf-8", "replace").splitlines())
         return {name: sha for sha, name in (line for line in lines if len(line) == 2)}
+
+    async def list_branches_and_tags(self) -> RemoteRefs:
+        """Return the default branch, and the first 5,000 branches and tags each."""
+        patterns = ("HEAD", "refs/heads/*", "refs/tags/*")
+        result = await self._run_git(lambda url: ["ls-remote", "-q", "--symref", "--", url, *patterns])
+        text = result.stdout.decode("utf-8", "replace")
+        default = re.search(r"^ref: refs/heads/(\S+)\tHEAD$", text, re.MULTILINE)
+
+        def select(kind: str) -> tuple[str, ...]:
+            names = re.findall(rf"^[0-9a-f]+\trefs/{kind}/([^\s^]+)$", text, re.MULTILINE)
+            return tuple(sorted(names)[:_MAX_LISTED_REFS])
+
+        return RemoteRefs(default_branch=default[1] if default else "", branches=select("heads"), tags=select("tags"))
 
     async def fetch(
         self, repository: Path, *specs: str, depth: int | None, watch: Callable[[], None] | None = None

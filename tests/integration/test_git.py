@@ -645,6 +645,24 @@ async def test_token_authenticates_and_never_leaks(tmp_path: Path, git_server: G
         assert base64.b64encode(f"x-access-token:{TOKEN}".encode()) not in file.read_bytes()
 
 
+async def test_refs_are_listed_under_the_rules_of_an_import(
+    tmp_path: Path, git_server: GitHttpServer, repo: Repo
+) -> None:
+    repo.git("branch", "-m", "trunk")
+    repo.git("branch", "feature/cart")
+    repo.git("tag", "-a", "-m", "release", "v1")
+    git_server.password = TOKEN
+    secrets = EncryptedSecretStore.open(MemoryCiphertextStore(), tmp_path / "key")
+    await secrets.put("credentials/hub", TOKEN)
+    sources, url = permissive_store(tmp_path, secrets=secrets), f"{git_server.url}/repo/.git"
+    refs = await sources.list_refs(GitSource(url=url, credential="hub"))
+    assert (refs.default_branch, refs.branches, refs.tags) == ("trunk", ("feature/cart", "trunk"), ("v1",))
+    with pytest.raises(AccessDenied):
+        await sources.list_refs(GitSource(url=url))
+    with pytest.raises(InvalidUrl):
+        await GitSourceStore(tmp_path / "strict", allow_http=True).list_refs(GitSource(url=url))
+
+
 async def test_a_redirect_is_followed_where_that_is_allowed(
     tmp_path: Path, git_server: GitHttpServer, repo: Repo
 ) -> None:

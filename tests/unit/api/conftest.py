@@ -27,7 +27,7 @@ from iarnet.models.placement import Placement, ProviderAssignment, ProviderRejec
 from iarnet.models.plan import Plan
 from iarnet.models.provider import ProviderHealth, ProviderInfo, ProviderRegistration, ProviderState
 from iarnet.models.resources import GIB, MIB, Capacity, Resources
-from iarnet.models.source import GitSource, SourceSnapshot
+from iarnet.models.source import GitSource, RemoteRefs, SourceSnapshot
 from iarnet.models.workflow_io import ReplayReport
 from iarnet.network.membership.service import Membership
 from iarnet.providers.base import Provider
@@ -75,6 +75,10 @@ async def analyze(git: GitSource, variables: Mapping[str, str]) -> Analysis:
     return Analysis(tree=TREE, components=(WEB, DB), edges=EDGES)
 
 
+async def list_refs(git: GitSource) -> RemoteRefs:
+    return RemoteRefs(default_branch="main", branches=("main",), tags=())
+
+
 @pytest.fixture
 async def api_context(tmp_path: Path) -> AsyncIterator[ApiContext]:
     def clock() -> datetime:
@@ -100,6 +104,7 @@ async def api_context(tmp_path: Path) -> AsyncIterator[ApiContext]:
         remove_provider=remove_unknown_provider,
         replay=replay,
         analyze=analyze,
+        list_refs=list_refs,
         gateway=RecordingGateway(store),
         temporal_ui="http://127.0.0.1:8233",
         allowed_hosts=("Node.example.com", ""),

@@ -1,0 +1,217 @@
+"""Routes that preview and export an application's components with overrides that are not stored."""
+
+from fastapi import APIRouter
+from pydantic import Field
+
+from activities.errors import to_deployment_failure
+from api.context import ApiContext
+from api.deps import ContextDep, RunsDep, StarterDep
+from api.errors import error_responses
+from api.permissions import require
+from api.runs.starter import WorkflowStarter
+from api.runs.status import WorkflowRunMonitor
+from api.schemas.requests import OverrideMap
+from iarnet.analysis.overrides import apply_overrides
+from iarnet.analysis.service_catalog import BACKING_SERVICES
+from iarnet.analysis.yaml_export import export_iarnet_yaml
+from iarnet.analysis_service.base import is_analysis_current
+from iarnet.analysis_service.cache import find_analysis
+from iarnet.errors import (
+    Conflict,
+    IarnetError,
+    InvalidComponent,
+    MissingVariable,
+    NotFound,
+    NothingToRun,
+    PrerequisiteMissing,
+)
+from iarnet.models.analysis import Analysis, AnalysisWarning, Evidence, format_location
+from iarnet.models.app import AppOverrides
+from iarnet.models.base import AppName, Value
+from iarnet.models.component import Component, ComponentKind
+from iarnet.models.deployment import DeploymentFailure
+from iarnet.models.edge import Edge
+from iarnet.models.source import SourceSnapshot
+from iarnet.models.variables import get_app_variables
+from iarnet.models.workflow_io import AnalyzeRequest, AnalyzeResult, ChangeRequest
+from iarnet.planning.dependency_graph import topological_order
+from iarnet.planning.desired_state import check_has_components, check_required_variables, validate_component
+from iarnet.planning.override_merge import merge_overrides
+
+router = APIRouter(prefix="/api/v1", tags=["analysis"])
+
+_ERRORS = error_responses(NotFound, Conflict, InvalidComponent, NothingToRun, MissingVariable, PrerequisiteMissing)
+
+
+class DraftBody(Value):
+    """Overrides to merge into the stored ones, as in a deployment request. An empty value removes one."""
+
+    settings: OverrideMap = {}
+
+
+class UnsetVariable(Value):
+    """A required variable without a value. `component` is null for a variable of a Compose file."""
+
+    name: str = Field(examples=["API_KEY"])
+    component: str | None = None
+    location: str = Field(default="", examples=["api/main.py:12"])
+    message: str = ""
+
+
+class Draft(Value):
+    """The components that a deployment without a fetch would run.
+
+    `overrides` includes those of the request. `removed` lists the components that overrides remove. The draft cannot
+    be deployed while it has `missing` variables or `problems`.
+    """
+
+    source: SourceSnapshot
+    components: tuple[Component, ...]
+    edges: tuple[Edge, ...]
+    removed: tuple[str, ...]
+    evidence: tuple[Evidence, ...]
+    warnings: tuple[AnalysisWarning, ...]
+    overrides: AppOverrides
+    missing: tuple[UnsetVariable, ...]
+    problems: tuple[DeploymentFailure, ...]
+
+
+class ExportedDraft(Value):
+    """The text of an `iarnet.yaml`. `notes` name the settings that the format cannot express."""
+
+    content: str = Field(examples=["components:\n  web:\n    image: nginx:stable\n"])
+    notes: tuple[str, ...]
+
+
+class CatalogService(Value):
+    """A backing service. The override `NAME.add=IMAGE` adds it with its port, volume, health check and password."""
+
+    key: str = Field(examples=["postgres"])
+    kind: ComponentKind
+    image: str = Field(examples=["postgres:15"])
+
+
+class ServiceCatalog(Value):
+    """List of backing services."""
+
+    services: tuple[CatalogService, ...]
+
+
+@router.get(
+    "/catalog",
+    operation_id="listCatalogServices",
+    summary="List backing services",
+    responses=error_responses(),
+    dependencies=[require("analysis.run", "node")],
+)
+async def list_catalog_services() -> ServiceCatalog:
+    """Return the databases, caches and message brokers that can be added to an application."""
+    return ServiceCatalog(
+        services=tuple(CatalogService(key=s.key, kind=s.kind, image=s.image) for s in BACKING_SERVICES)
+    )
+
+
+@router.post(
+    "/apps/{app}/draft",
+    operation_id="previewDraft",
+    summary="Preview overrides",
+    responses=_ERRORS,
+    dependencies=[require("app.configure", "app")],
+)
+async def preview_draft(
+    app: AppName, context: ContextDep, starter: StarterDep, runs: RunsDep, body: DraftBody = DraftBody()
+) -> Draft:
+    """Return the components with overrides applied, and what prevents their deployment. No override is stored.
+
+    The commit is the running one or, if there is none, the latest import.
+    """
+    source, detected, overrides = await _load_inputs(context, starter, runs, app, body)
+    # Without its required variables, a Compose project may have none of the components that overrides name.
+    is_incomplete = bool(detected.compose_variables.missing)
+    analysis = detected if is_incomplete and not detected.components else apply_overrides(detected, overrides)
+    names = {component.name for component in analysis.components}
+    return Draft(
+        source=source,
+        components=analysis.components,
+        edges=analysis.edges,
+        removed=tuple(component.name for component in detected.components if component.name not in names),
+        evidence=analysis.evidence,
+        warnings=analysis.warnings,
+        overrides=overrides,
+        missing=_list_unset_variables(analysis),
+        problems=() if is_incomplete else _list_problems(app, analysis),
+    )
+
+
+@router.post(
+    "/apps/{app}/export",
+    operation_id="exportDraft",
+    summary="Export as iarnet.yaml",
+    responses=_ERRORS,
+    dependencies=[require("app.configure", "app")],
+)
+async def export_draft(
+    app: AppName, context: ContextDep, starter: StarterDep, runs: RunsDep, body: DraftBody = DraftBody()
+) -> ExportedDraft:
+    """Return the components with overrides applied as an `iarnet.yaml`, without the values of secrets."""
+    _, detected, overrides = await _load_inputs(context, starter, runs, app, body)
+    check_required_variables(app, detected.compose_variables.missing)
+    analysis = apply_overrides(detected, overrides)
+    check_has_components(app, analysis.components)
+    content, notes = export_iarnet_yaml(analysis, overrides)
+    return ExportedDraft(content=content, notes=notes)
+
+
+async def _load_inputs(
+    context: ApiContext, starter: WorkflowStarter, runs: WorkflowRunMonitor, app: str, body: DraftBody
+) -> tuple[SourceSnapshot, Analysis, AppOverrides]:
+    """Return the commit, its analysis and the merged overrides. The commit is analyzed first if necessary."""
+    state = await context.store.apps.get(app)
+    source = await context.store.revisions.get_source(app, state.commit or "")
+    if source is None:
+        raise Conflict(f"Application {app!r} has not been imported.", where=app, hint=f"iarnet deploy {app}")
+    variables = get_app_variables(state.settings)
+    analysis = await find_analysis(context.store, source, variables)
+    if analysis is None or not is_analysis_current(analysis):
+        run = await starter.analyze_app(AnalyzeRequest(app=app, commit=source.commit))
+        await runs.result(run.workflow_id, run.run_id, AnalyzeResult)
+        analysis = await find_analysis(context.store, source, variables)
+    if analysis is None:
+        raise Conflict(f"The variables of {app!r} changed during the analysis.", where=app, hint="Try again.")
+    return source, analysis, merge_overrides(state.settings, ChangeRequest(app=app, settings=body.settings))
+
+
+def _list_unset_variables(analysis: Analysis) -> tuple[UnsetVariable, ...]:
+    locations = {evidence.fact: evidence.location for evidence in analysis.evidence}
+    return (
+        *(
+            UnsetVariable(name=each.name, location=format_location(each.file, each.line), message=each.message)
+            for each in analysis.compose_variables.missing
+        ),
+        *(
+            UnsetVariable(
+                name=each.name,
+                component=c.name,
+                location=locations.get(f"{c.name}.env.{each.name}") or locations.get(f"{c.name}.env", ""),
+            )
+            for c in analysis.components
+            for each in c.env
+            if each.required and each.value is None and each.secret is None
+        ),
+    )
+
+
+def _list_problems(app: str, analysis: Analysis) -> tuple[DeploymentFailure, ...]:
+    """Run the checks of a deployment, except the one for required variables."""
+    problems = []
+    for component in analysis.components:
+        try:
+            validate_component(app, component.model_copy(update={"env": ()}))
+        except IarnetError as error:
+            problems.append(error)
+    try:
+        check_has_components(app, analysis.components)
+        topological_order((c.name for c in analysis.components), analysis.edges)
+    except IarnetError as error:
+        problems.append(error)
+    return tuple(map(to_deployment_failure, problems))

@@ -1,0 +1,183 @@
+"""Export of components and their dependencies as an `iarnet.yaml` (docs/schemas/iarnet.schema.json)."""
+
+import posixpath
+import shlex
+from collections.abc import Iterator, Mapping
+from typing import Any
+
+import yaml
+
+from iarnet.models.analysis import Analysis
+from iarnet.models.app import AppOverrides
+from iarnet.models.component import Component, EnvVar, HealthCheck
+from iarnet.models.quantity import format_milli_units
+from iarnet.models.resources import MIB
+from iarnet.models.variables import SECRET_REFERENCE, format_variable_key
+
+_COMMAND_DETECTORS = ("iarnet.yaml", "procfile", "platforms", "render")
+_SHUTDOWN_FIELDS = ("drain_timeout_s", "stop_grace_period_s")
+
+
+def export_iarnet_yaml(analysis: Analysis, overrides: AppOverrides) -> tuple[str, tuple[str, ...]]:
+    """Return the text of an `iarnet.yaml`, and notes on what the format cannot express.
+
+    `analysis` has the `overrides` applied, and names its generated secrets relative to the application. The text has
+    no secret values and no application variables. Generated Dockerfiles and connection URLs with a password are left
+    out, because the analysis derives them again.
+    """
+    components = {c.name: _export_component(c, analysis, overrides) for c in analysis.components}
+    notes = (*(note for c in analysis.components for note in _list_omissions(c)), *_list_removals(overrides))
+    return yaml.safe_dump({"components": components}, sort_keys=False, allow_unicode=True, width=10_000), notes
+
+
+def _export_component(component: Component, analysis: Analysis, overrides: AppOverrides) -> dict[str, Any]:
+    resources, container = component.resources, component.container
+    needs = {edge.to: edge.condition for edge in analysis.edges if edge.from_ == component.name}
+    placement = component.placement
+    spec = {
+        "kind": component.kind,
+        **_export_source(component),
+        "command": _export_command(component, analysis),
+        "ports": [p.port if p.protocol == "http" else f"{p.port}/{p.protocol}" for p in component.ports],
+        "publish": _export_publish(component),
+        **_export_variables(component, overrides),
+        "health": component.health and _export_health(component.health),
+        "resources": _drop_empty(
+            {
+                "cpu": float(format_milli_units(resources.cpu_millis) or 0) or None,
+                "memory": _format_size(resources.memory_bytes),
+                "storage": _format_size(resources.storage_bytes),
+                "gpu": resources.gpu_millis / 1000 or None,
+            }
+        ),
+        "volumes": {v.name: v.path for v in component.volumes if not (v.owner_component or v.seed or v.read_only)},
+        "replicas": None if component.replicas == 1 else component.replicas,
+        "singleton": component.singleton or None,
+        "placement": placement
+        and _drop_empty(
+            {
+                "provider": list(placement.providers),
+                "region": list(placement.regions),
+                "labels": placement.labels,
+                "spread": placement.spread or None,
+            }
+        ),
+        "limits": component.limits and component.limits.model_dump(exclude_none=True),
+        "ejection": (e := component.ejection) and {"after": e.after, "for": f"{e.for_s:g}s", "percent": e.percent},
+        "user": component.user,
+        "working_dir": component.working_dir,
+        "capabilities": list(component.capabilities),
+        **{
+            field.removesuffix("_s"): f"{seconds:g}s"
+            for field, seconds in container.model_dump(include={*_SHUTDOWN_FIELDS}, exclude_defaults=True).items()
+        },
+        "needs": needs,
+    }
+    return _drop_empty(spec)
+
+
+def _drop_empty(spec: Mapping[str, Any]) -> dict[str, Any]:
+    return {key: value for key, value in spec.items() if value not in (None, [], {})}
+
+
+def _format_size(size: int) -> str | None:
+    return None if not size else str(size) if size % MIB else f"{size // MIB}Mi"
+
+
+def _export_source(component: Component) -> dict[str, Any]:
+    build = component.build
+    if build is None:
+        return {"image": component.image}
+    if build.dockerfile is None:
+        return {"root": component.root}
+    dockerfile = posixpath.relpath(f"/{build.dockerfile}", f"/{build.context}")
+    details = {"context": build.context, "dockerfile": dockerfile, "target": build.target, "args": build.args}
+    return {"root": component.root, "build": _drop_empty(details)}
+
+
+def _export_command(component: Component, analysis: Analysis) -> str | None:
+    """Return the command unless the analysis finds it again in the component's source code or Dockerfile."""
+    if component.command:
+        is_script = len(component.command) == 3 and component.command[:2] == ("/bin/sh", "-c")
+        return component.command[2] if is_script else shlex.join(component.command)
+    if component.build is None or component.build.dockerfile:
+        return None
+    fact = f"{component.name}.start_command"
+    is_declared = any(e.fact == fact and e.detector in _COMMAND_DETECTORS for e in analysis.evidence)
+    shares_root = any(c.build and c.root == component.root and c is not component for c in analysis.components)
+    return component.start_command if is_declared or shares_root else None
+
+
+def _export_publish(component: Component) -> bool | int | None:
+    port = component.port
+    if port is None:
+        return None
+    return port.host_port if port.publish == "exact" else port.publish != "no"
+
+
+def _export_variables(component: Component, overrides: AppOverrides) -> dict[str, Any]:
+    env: dict[str, str | None] = {}
+    secrets: dict[str, str | None] = {}
+    keys = overrides.values | overrides.secrets
+    for variable in component.env:
+        key = format_variable_key(variable.name, component.name)
+        if format_variable_key(variable.name) in keys and key not in keys:
+            continue
+        if key in overrides.secrets or SECRET_REFERENCE.search(variable.value or ""):
+            secrets[variable.name] = None
+        elif _is_generated_secret(variable):
+            secrets[variable.name] = variable.secret
+        elif not variable.secret and (variable.value is not None or variable.required):
+            env[variable.name] = variable.value
+    return {"env": env, "secrets": secrets}
+
+
+def _is_generated_secret(variable: EnvVar) -> bool:
+    return bool(variable.secret) and variable.value == "{secret}"
+
+
+def _export_health(health: HealthCheck) -> str | dict[str, Any]:
+    if health.type == "none":
+        return "none"
+    timing = health.model_dump(include={"interval_s", "timeout_s", "start_period_s"}, exclude_defaults=True)
+    return _drop_empty(
+        {
+            "type": health.type,
+            "path": health.path if health.type == "http" else None,
+            "service": health.service,
+            "command": list(health.command),
+            "port": health.port,
+            **{field.removesuffix("_s"): f"{seconds:g}s" for field, seconds in timing.items()},
+            **health.model_dump(include={"retries"}, exclude_defaults=True),
+        }
+    )
+
+
+def _list_omissions(component: Component) -> Iterator[str]:
+    options = component.container.model_dump(exclude={*_SHUTDOWN_FIELDS, "code_volumes"}, exclude_defaults=True)
+    ports = component.ports
+    omitted = {
+        "entrypoint": component.entrypoint is not None,
+        "mounted files": bool(component.files or (component.build and component.build.overlay)),
+        "aliases": bool(component.aliases),
+        "shared, seeded or read-only volumes": any(
+            v.owner_component or v.seed or v.read_only for v in component.volumes
+        ),
+        "additional published ports": any(p.publish != "no" for p in ports[1:]),
+        "host address": any(p.host_ip for p in ports),
+        "preferred host port": any(p.publish == "prefer" for p in ports),
+        "privileged capabilities": bool(component.privileged_capabilities),
+        f"container options ({', '.join(options)})": bool(options),
+    }
+    if found := [label for label, is_used in omitted.items() if is_used]:
+        yield (
+            f"iarnet.yaml cannot express these settings of {component.name}: {'; '.join(found)}. "
+            "Keep the file or the override that sets them."
+        )
+
+
+def _list_removals(overrides: AppOverrides) -> Iterator[str]:
+    for key, value in overrides.values.items():
+        field = key.partition(".")[2]
+        if field == "remove" or (field.startswith("needs.") and value == "none"):
+            yield f"Keep the override {key}={value}: the analysis adds what it detects in the code again."
