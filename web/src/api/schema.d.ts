@@ -259,6 +259,66 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/applications": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List applications
+         * @description Return every application with its configuration and status.
+         */
+        get: operations["compatApplications"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/applications/{app}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Get an application
+         * @description Return an application's configuration and status.
+         */
+        get: operations["compatApplication"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/deploy": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Run an application
+         * @description Start a stopped application at its last revision, or deploy the latest commit of any other.
+         */
+        post: operations["compatDeploy"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/communication/endpoints": {
         parameters: {
             query?: never;
@@ -437,7 +497,7 @@ export interface paths {
         };
         /**
          * List applications
-         * @description Return all applications with their recent traffic.
+         * @description Return the matching applications with their recent traffic, and the number in each status.
          */
         get: operations["listApps"];
         put?: never;
@@ -473,7 +533,11 @@ export interface paths {
         delete: operations["deleteApp"];
         options?: never;
         head?: never;
-        patch?: never;
+        /**
+         * Set the title and description
+         * @description Set an application's title and description. Nothing is deployed.
+         */
+        patch: operations["patchApp"];
         trace?: never;
     };
     "/api/v1/apps/{app}/components": {
@@ -552,6 +616,26 @@ export interface paths {
         get: operations["getAnalysis"];
         put?: never;
         post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/refs": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * List a repository's branches and tags
+         * @description Return the branches and tags of a repository, under the same URL and credential rules as an import.
+         */
+        post: operations["listRefs"];
         delete?: never;
         options?: never;
         head?: never;
@@ -787,7 +871,7 @@ export interface paths {
         };
         /**
          * Get a deployment
-         * @description Return a deployment's status, progress and failure.
+         * @description Return a deployment's status, progress, timeline and failure.
          */
         get: operations["getDeployment"];
         put?: never;
@@ -850,6 +934,26 @@ export interface paths {
          * @description Return an application's revisions, newest first.
          */
         get: operations["listRevisions"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/apps/{app}/revisions/{number}/changes": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Compare two revisions
+         * @description Return what changes from revision `since` to this one. A secret is reported as changed, without its value.
+         */
+        get: operations["diffRevisions"];
         put?: never;
         post?: never;
         delete?: never;
@@ -922,6 +1026,26 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/v1/apps/{app}/events/recent": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Search events, newest first
+         * @description Return an application's newest matching events, even after it is deleted.
+         */
+        get: operations["listRecentEvents"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/v1/node/events": {
         parameters: {
             query?: never;
@@ -973,7 +1097,7 @@ export interface paths {
         };
         /**
          * Get a build log
-         * @description Return the output of a component's current or last build.
+         * @description Return the output of a component's current or last build; with `deployment`, only if that built it.
          */
         get: operations["getBuildLog"];
         put?: never;
@@ -1220,6 +1344,68 @@ export interface paths {
          * @description Stop serving a domain and delete its certificate.
          */
         delete: operations["removeDomain"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/catalog": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List backing services
+         * @description Return the databases, caches and message brokers that can be added to an application.
+         */
+        get: operations["listCatalogServices"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/apps/{app}/draft": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Preview overrides
+         * @description Return the components with overrides applied, and what prevents their deployment. No override is stored.
+         *
+         *     The commit is the running one or, if there is none, the latest import.
+         */
+        post: operations["previewDraft"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/apps/{app}/export": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Export as iarnet.yaml
+         * @description Return the components with overrides applied as an `iarnet.yaml`, without the values of secrets.
+         */
+        post: operations["exportDraft"];
+        delete?: never;
         options?: never;
         head?: never;
         patch?: never;
@@ -2401,11 +2587,30 @@ export interface components {
         };
         /**
          * AppList
-         * @description List of applications.
+         * @description A page of applications.
+         *
+         *     `total` is the number of matching applications on all pages. `counts` has the number of applications in each
+         *     status, after the search but before the status filter.
          */
         AppList: {
             /** Apps */
             apps: components["schemas"]["AppView"][];
+            /**
+             * Total
+             * @example 25
+             */
+            total: number;
+            /**
+             * Counts
+             * @example {
+             *       "failed": 2,
+             *       "running": 18,
+             *       "stopped": 5
+             *     }
+             */
+            counts: {
+                [key: string]: number;
+            };
         };
         /**
          * AppOverrides
@@ -2448,6 +2653,22 @@ export interface components {
             pending: string[];
         };
         /**
+         * AppPatch
+         * @description An application's new title and description. Null keeps the current text.
+         */
+        AppPatch: {
+            /**
+             * Title
+             * @example Web Shop
+             */
+            title?: string | null;
+            /**
+             * Description
+             * @example Storefront and order processing
+             */
+            description?: string | null;
+        };
+        /**
          * AppTraffic
          * @description Traffic to an application's published components in the last minute.
          *
@@ -2466,7 +2687,8 @@ export interface components {
          * @description Status of an application.
          *
          *     `status` describes what is running; `deployment` has the outcome of the last change. `addresses` maps each
-         *     component that publishes a port to its URL, such as `http://host:port`.
+         *     component that publishes a port to its URL, such as `http://host:port`. `type` is that of the main component, and
+         *     null until the repository has been analyzed. `last_deployed_at` is the end of the last successful deployment.
          */
         AppView: {
             /**
@@ -2479,6 +2701,13 @@ export interface components {
              * @default
              */
             title: string;
+            /**
+             * Description
+             * @default
+             */
+            description: string;
+            /** Type */
+            type: ("web" | "api" | "worker" | "database") | null;
             git: components["schemas"]["GitSource"];
             /**
              * Status
@@ -2513,6 +2742,8 @@ export interface components {
                 [key: string]: string;
             };
             deployment: components["schemas"]["Deployment"] | null;
+            /** Last Deployed At */
+            last_deployed_at: string | null;
             /**
              * Warnings
              * @default []
@@ -2531,6 +2762,170 @@ export interface components {
              * @example 2026-12-24T18:00:00Z
              */
             updated_at: string;
+        };
+        /**
+         * Application
+         * @description An application, described as if it had a single component.
+         *
+         *     `image`, `command`, `env`, `ports` and `healthCheck` are those of its main component, which also decides `type`.
+         *     `env` omits variables that involve a secret. `instances` and `runningOn` (provider IDs) cover the running
+         *     instances of all components. `branch` is empty for the default branch.
+         */
+        Application: {
+            /**
+             * Id
+             * @example shop
+             */
+            id: string;
+            /**
+             * Name
+             * @example Web Shop
+             */
+            name: string;
+            /** Description */
+            description: string;
+            /**
+             * Giturl
+             * @example https://github.com/user/shop.git
+             */
+            gitUrl: string;
+            /**
+             * Branch
+             * @example main
+             */
+            branch: string;
+            /** Commithash */
+            commitHash: string | null;
+            /**
+             * Type
+             * @description Null until the repository has been analyzed.
+             */
+            type: ("web" | "api" | "worker" | "database") | null;
+            /** Image */
+            image: string | null;
+            /** Command */
+            command: string[] | null;
+            /**
+             * Env
+             * @default {}
+             */
+            env: {
+                [key: string]: string;
+            };
+            resources: components["schemas"]["ApplicationResources"];
+            /**
+             * Ports
+             * @default []
+             */
+            ports: components["schemas"]["ApplicationPort"][];
+            healthCheck: components["schemas"]["ApplicationHealthCheck"] | null;
+            /**
+             * Status
+             * @enum {string}
+             */
+            status: "idle" | "running" | "stopped" | "error" | "deploying";
+            /** Instances */
+            instances: number;
+            /**
+             * Runningon
+             * @example [
+             *       "local-docker"
+             *     ]
+             */
+            runningOn: string[];
+            /** Lastdeployed */
+            lastDeployed: string | null;
+            /**
+             * Createdat
+             * Format: date-time
+             * @example 2026-12-24T18:00:00Z
+             */
+            createdAt: string;
+            /**
+             * Updatedat
+             * Format: date-time
+             * @example 2026-12-24T18:00:00Z
+             */
+            updatedAt: string;
+        };
+        /**
+         * ApplicationHealthCheck
+         * @description The HTTP health check of the main component.
+         */
+        ApplicationHealthCheck: {
+            /**
+             * Path
+             * @example /health
+             */
+            path: string;
+            /**
+             * Port
+             * @example 80
+             */
+            port: number;
+            /**
+             * Interval
+             * @description seconds
+             * @example 10
+             */
+            interval: number;
+            /**
+             * Timeout
+             * @description seconds
+             * @example 5
+             */
+            timeout: number;
+        };
+        /**
+         * ApplicationPort
+         * @description A port of the main component. `servicePort` is its published host port, if any.
+         */
+        ApplicationPort: {
+            /**
+             * Containerport
+             * @example 80
+             */
+            containerPort: number;
+            /**
+             * Serviceport
+             * @example 32768
+             */
+            servicePort: number | null;
+            /**
+             * Protocol
+             * @enum {string}
+             */
+            protocol: "TCP" | "UDP";
+        };
+        /**
+         * ApplicationResources
+         * @description Requests of all replicas of all components.
+         */
+        ApplicationResources: {
+            /**
+             * Cpu
+             * @description cores
+             * @example 1.5
+             */
+            cpu: number;
+            /**
+             * Memory
+             * @description GiB
+             * @example 0.5
+             */
+            memory: number;
+            /**
+             * Gpu
+             * @description devices
+             * @example 0
+             */
+            gpu: number;
+            /**
+             * Storage
+             * @description GiB
+             * @example 0
+             */
+            storage: number;
         };
         /**
          * BuildLogView
@@ -2664,6 +3059,27 @@ export interface components {
             used: components["schemas"]["Resources"];
             available: components["schemas"]["Resources"];
             reserved: components["schemas"]["Resources"];
+        };
+        /**
+         * CatalogService
+         * @description A backing service. The override `NAME.add=IMAGE` adds it with its port, volume, health check and password.
+         */
+        CatalogService: {
+            /**
+             * Key
+             * @example postgres
+             */
+            key: string;
+            /**
+             * Kind
+             * @enum {string}
+             */
+            kind: "web" | "api" | "worker" | "database" | "cache" | "queue" | "job" | "static";
+            /**
+             * Image
+             * @example postgres:15
+             */
+            image: string;
         };
         /**
          * ChangeBody
@@ -3101,6 +3517,51 @@ export interface components {
             edges: components["schemas"]["CompatEdge"][];
             /** Components */
             components: components["schemas"]["CompatAnalyzedComponent"][];
+        };
+        /**
+         * CompatDeployAccepted
+         * @description A started deployment.
+         * @example {
+         *       "follow": "/api/v1/runs/change.shop/019a9f6e-5f0a-7c0e-8a57-0d7f3b1c2d4e",
+         *       "run_id": "019a9f6e-5f0a-7c0e-8a57-0d7f3b1c2d4e",
+         *       "url": "http://127.0.0.1:8233/namespaces/iarnet/workflows/change.shop/019a9f6e-5f0a-7c0e-8a57-0d7f3b1c2d4e/history",
+         *       "workflow_id": "change.shop"
+         *     }
+         */
+        CompatDeployAccepted: {
+            /** Workflow Id */
+            workflow_id: string;
+            /** Run Id */
+            run_id: string;
+            /**
+             * Url
+             * @default
+             */
+            url: string;
+            /** Follow */
+            follow: string;
+            /**
+             * Id
+             * @example shop
+             */
+            id: string;
+            /**
+             * Status
+             * @default deploying
+             * @constant
+             */
+            status: "deploying";
+        };
+        /**
+         * CompatDeployBody
+         * @description The application to run.
+         */
+        CompatDeployBody: {
+            /**
+             * Id
+             * @example shop
+             */
+            id: string;
         };
         /**
          * CompatEdge
@@ -3874,6 +4335,11 @@ export interface components {
              */
             title?: string;
             /**
+             * Description
+             * @default
+             */
+            description?: string;
+            /**
              * Ref
              * @default
              * @example main
@@ -4259,6 +4725,14 @@ export interface components {
              * @default []
              */
             rollback_leftovers: string[];
+            /**
+             * @default {
+             *       "steps": [],
+             *       "operations": [],
+             *       "attempt": 0
+             *     }
+             */
+            timeline: components["schemas"]["Timeline"];
         };
         /**
          * DetectedComponent
@@ -4546,6 +5020,47 @@ export interface components {
             not_before: string | null;
             /** Not After */
             not_after: string | null;
+        };
+        /**
+         * Draft
+         * @description The components that a deployment without a fetch would run.
+         *
+         *     `overrides` includes those of the request. `removed` lists the components that overrides remove. The draft cannot
+         *     be deployed while it has `missing` variables or `problems`.
+         */
+        Draft: {
+            source: components["schemas"]["SourceSnapshot"];
+            /** Components */
+            components: components["schemas"]["Component"][];
+            /** Edges */
+            edges: components["schemas"]["Edge"][];
+            /** Removed */
+            removed: string[];
+            /** Evidence */
+            evidence: components["schemas"]["Evidence"][];
+            /** Warnings */
+            warnings: components["schemas"]["AnalysisWarning"][];
+            overrides: components["schemas"]["AppOverrides"];
+            /** Missing */
+            missing: components["schemas"]["UnsetVariable"][];
+            /** Problems */
+            problems: components["schemas"]["DeploymentFailure"][];
+        };
+        /**
+         * DraftBody
+         * @description Overrides to merge into the stored ones, as in a deployment request. An empty value removes one.
+         */
+        DraftBody: {
+            /**
+             * Settings
+             * @default {}
+             * @example {
+             *       "web.env.GREETING": "hello"
+             *     }
+             */
+            settings?: {
+                [key: string]: string;
+            };
         };
         /**
          * DriftFinding
@@ -4838,6 +5353,16 @@ export interface components {
             events: components["schemas"]["AppEvent"][];
         };
         /**
+         * EventPage
+         * @description A page of events, newest first. `next_before` selects the next page, and is null on the last.
+         */
+        EventPage: {
+            /** Events */
+            events: components["schemas"]["AppEvent"][];
+            /** Next Before */
+            next_before: number | null;
+        };
+        /**
          * Evidence
          * @description The source of an analysis fact. `fact` is `component`, `component.field` or `from->to`.
          */
@@ -4876,6 +5401,11 @@ export interface components {
              *     ]
              */
             command: string[];
+            /**
+             * Instance
+             * @description Name of the instance. Defaults to the component's first running instance.
+             */
+            instance?: string | null;
         };
         /**
          * ExecResult
@@ -4890,6 +5420,21 @@ export interface components {
              * @example No migrations to apply.
              */
             output: string;
+        };
+        /**
+         * ExportedDraft
+         * @description The text of an `iarnet.yaml`. `notes` name the settings that the format cannot express.
+         */
+        ExportedDraft: {
+            /**
+             * Content
+             * @example components:
+             *       web:
+             *         image: nginx:stable
+             */
+            content: string;
+            /** Notes */
+            notes: string[];
         };
         /**
          * GitSource
@@ -5773,6 +6318,60 @@ export interface components {
              * @default
              */
             reason: string;
+        };
+        /**
+         * OperationSpan
+         * @description The execution of an operation, including its retries.
+         *
+         *     `id` is the operation's ID in the plan of `attempt` or, with `rollback`, in the plan that reverts it.
+         */
+        OperationSpan: {
+            /** Id */
+            id: string;
+            /**
+             * Kind
+             * @enum {string}
+             */
+            kind: "build" | "pull" | "serve" | "deploy" | "ready" | "commit" | "remove" | "release";
+            /**
+             * Component
+             * @default
+             */
+            component: string;
+            /**
+             * Instance
+             * @default
+             */
+            instance: string;
+            /**
+             * Provider Id
+             * @default
+             */
+            provider_id: string;
+            /**
+             * Attempt
+             * @default 1
+             */
+            attempt: number;
+            /**
+             * Rollback
+             * @default false
+             */
+            rollback: boolean;
+            /**
+             * State
+             * @default running
+             * @enum {string}
+             */
+            state: "running" | "succeeded" | "failed" | "cancelled";
+            /**
+             * Started At
+             * Format: date-time
+             * @example 2026-12-24T18:00:00Z
+             */
+            started_at: string;
+            /** Finished At */
+            finished_at: string | null;
         };
         /**
          * OutlierDetection
@@ -6702,6 +7301,22 @@ export interface components {
             providers: components["schemas"]["ProviderDriftReport"][];
         };
         /**
+         * RefsBody
+         * @description Repository whose refs to list. `credential` names a stored secret.
+         */
+        RefsBody: {
+            /**
+             * Url
+             * @example https://github.com/user/shop.git
+             */
+            url: string;
+            /**
+             * Credential
+             * @example credentials/github
+             */
+            credential?: string | null;
+        };
+        /**
          * RegistryList
          * @description The registries for which credentials are stored.
          */
@@ -6756,6 +7371,32 @@ export interface components {
              * @example true
              */
             allow_remote_access: boolean;
+        };
+        /**
+         * RemoteRefs
+         * @description The branches and tags of a remote repository, sorted by name. `default_branch` is empty if it has none.
+         */
+        RemoteRefs: {
+            /**
+             * Default Branch
+             * @example main
+             */
+            default_branch: string;
+            /**
+             * Branches
+             * @example [
+             *       "develop",
+             *       "main"
+             *     ]
+             */
+            branches: string[];
+            /**
+             * Tags
+             * @example [
+             *       "v1.0.0"
+             *     ]
+             */
+            tags: string[];
         };
         /**
          * ReplayBody
@@ -6921,6 +7562,50 @@ export interface components {
              * @default false
              */
             orphan_volumes?: boolean;
+        };
+        /**
+         * RevisionChange
+         * @description A difference between two revisions.
+         *
+         *     `component` is empty for the application itself. `field` is a dotted path such as `env.PORT`, and is empty if
+         *     the whole component was added or removed. A value is null if it is absent or involves a secret.
+         */
+        RevisionChange: {
+            /**
+             * Component
+             * @example web
+             */
+            component: string;
+            /**
+             * Field
+             * @example replicas
+             */
+            field: string;
+            /**
+             * Change
+             * @enum {string}
+             */
+            change: "added" | "removed" | "changed";
+            /**
+             * Before
+             * @example 1
+             */
+            before: string | null;
+            /**
+             * After
+             * @example 3
+             */
+            after: string | null;
+            /** Secret */
+            secret: boolean;
+        };
+        /**
+         * RevisionDiff
+         * @description The configuration changes between two revisions.
+         */
+        RevisionDiff: {
+            /** Changes */
+            changes: components["schemas"]["RevisionChange"][];
         };
         /**
          * RevisionList
@@ -7388,6 +8073,65 @@ export interface components {
             ejection: components["schemas"]["OutlierDetection"] | null;
         };
         /**
+         * ServiceCatalog
+         * @description List of backing services.
+         */
+        ServiceCatalog: {
+            /** Services */
+            services: components["schemas"]["CatalogService"][];
+        };
+        /**
+         * SourceSnapshot
+         * @description A fetched commit. `commit` and `tree` are hex object IDs in the node's Git object store.
+         *
+         *     `fetched_at` is when it was last requested, so the newest snapshot is the wanted one even after a return to an
+         *     older commit.
+         */
+        SourceSnapshot: {
+            /**
+             * App
+             * @example shop
+             */
+            app: string;
+            git: components["schemas"]["GitSource"];
+            /** Commit */
+            commit: string;
+            /** Tree */
+            tree: string;
+            /**
+             * Message
+             * @default
+             */
+            message: string;
+            /**
+             * Author
+             * @default
+             */
+            author: string;
+            /**
+             * Fetched At
+             * Format: date-time
+             * @example 2026-12-24T18:00:00Z
+             */
+            fetched_at: string;
+        };
+        /**
+         * StepSpan
+         * @description The time that a change spent in a step, such as "planning". `finished_at` is null during the step.
+         */
+        StepSpan: {
+            /** Step */
+            step: string;
+            /**
+             * Started At
+             * Format: date-time
+             * @example 2026-12-24T18:00:00Z
+             */
+            started_at: string;
+            /** Finished At */
+            finished_at: string | null;
+        };
+        /**
          * StoredSecret
          * @description A stored secret. `outdated_apps` run with an earlier value until their next deployment.
          */
@@ -7404,6 +8148,29 @@ export interface components {
              *     ]
              */
             outdated_apps: string[];
+        };
+        /**
+         * Timeline
+         * @description The steps and operations that a change has started.
+         *
+         *     `attempt` counts its plans. It plans again when a peer refuses, or a component listens on an unexpected port.
+         */
+        Timeline: {
+            /**
+             * Steps
+             * @default []
+             */
+            steps: components["schemas"]["StepSpan"][];
+            /**
+             * Operations
+             * @default []
+             */
+            operations: components["schemas"]["OperationSpan"][];
+            /**
+             * Attempt
+             * @default 0
+             */
+            attempt: number;
         };
         /**
          * Topology
@@ -7469,6 +8236,30 @@ export interface components {
             soft: number;
             /** Hard */
             hard: number;
+        };
+        /**
+         * UnsetVariable
+         * @description A required variable without a value. `component` is null for a variable of a Compose file.
+         */
+        UnsetVariable: {
+            /**
+             * Name
+             * @example API_KEY
+             */
+            name: string;
+            /** Component */
+            component: string | null;
+            /**
+             * Location
+             * @default
+             * @example api/main.py:12
+             */
+            location: string;
+            /**
+             * Message
+             * @default
+             */
+            message: string;
         };
         /**
          * Variable
@@ -8360,6 +9151,96 @@ export interface operations {
             };
         };
     };
+    compatApplications: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Application"][];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    compatApplication: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                app: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Application"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    compatDeploy: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["CompatDeployBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            202: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["CompatDeployAccepted"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
     compatListEndpoints: {
         parameters: {
             query?: {
@@ -8768,7 +9649,16 @@ export interface operations {
     };
     listApps: {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description Words in the name, title, description, URL or ref. */
+                search?: string;
+                /** @description Repeat it to match any of several. */
+                status?: ("idle" | "deploying" | "running" | "degraded" | "stopping" | "stopped" | "failed" | "deleting")[];
+                /** @description `updated` puts the most recently changed first. */
+                order?: "name" | "updated";
+                offset?: number;
+                limit?: number;
+            };
             header?: never;
             path?: never;
             cookie?: never;
@@ -8876,6 +9766,40 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["RunAccepted"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    patchApp: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                app: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["AppPatch"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["AppView"];
                 };
             };
             default: {
@@ -9006,6 +9930,38 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["AnalysisDocument"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    listRefs: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["RefsBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["RemoteRefs"];
                 };
             };
             default: {
@@ -9348,6 +10304,10 @@ export interface operations {
         parameters: {
             query?: {
                 limit?: number;
+                /** @description Return only deployments with a lower number. */
+                before?: number;
+                status?: "running" | "succeeded" | "failed" | "rolled-back" | "cancelled";
+                cause?: "deploy" | "heal" | "scale" | "migrate" | "rollback" | "retry" | "recover" | "stop" | "start" | "restart" | "delete" | "configure";
             };
             header?: never;
             path: {
@@ -9496,6 +10456,40 @@ export interface operations {
             };
         };
     };
+    diffRevisions: {
+        parameters: {
+            query: {
+                /** @description The revision to compare with. */
+                since: number;
+            };
+            header?: never;
+            path: {
+                app: string;
+                number: number;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["RevisionDiff"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
     getRun: {
         parameters: {
             query?: never;
@@ -9595,6 +10589,43 @@ export interface operations {
             };
         };
     };
+    listRecentEvents: {
+        parameters: {
+            query?: {
+                /** @description Return only events with a lower ID. */
+                before?: number;
+                limit?: number;
+                component?: string;
+                /** @description Words in the kind, message, actor or instance. */
+                search?: string;
+            };
+            header?: never;
+            path: {
+                app: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["EventPage"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
     listNodeEvents: {
         parameters: {
             query?: {
@@ -9634,8 +10665,11 @@ export interface operations {
         parameters: {
             query?: {
                 component?: string;
+                /** @description At most 10000 without `follow`. */
                 tail?: number;
                 follow?: boolean;
+                /** @description With `follow`, resume an instance after the `time` of its last received line: `INSTANCE@TIME`. */
+                after?: string[];
             };
             header?: never;
             path: {
@@ -9667,7 +10701,9 @@ export interface operations {
     };
     getBuildLog: {
         parameters: {
-            query?: never;
+            query?: {
+                deployment?: string;
+            };
             header?: never;
             path: {
                 app: string;
@@ -10257,6 +11293,102 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content?: never;
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    listCatalogServices: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ServiceCatalog"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    previewDraft: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                app: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: {
+            content: {
+                "application/json": components["schemas"]["DraftBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Draft"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    exportDraft: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                app: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: {
+            content: {
+                "application/json": components["schemas"]["DraftBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ExportedDraft"];
+                };
             };
             default: {
                 headers: {

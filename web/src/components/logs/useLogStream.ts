@@ -1,0 +1,84 @@
+import { useEffect, useState } from "react";
+import type { Schemas } from "@/api/client";
+import { CONNECTION_FAILED, toProblem } from "@/api/errors";
+import { streamEvents } from "@/api/sse";
+import { LogCursors } from "./cursors";
+import { appendLines, type LogLine, toLogLine } from "./lines";
+
+const FLUSH_INTERVAL_MS = 150;
+const MAX_PENDING_LINES = 10_000;
+const RECONNECT_DELAY_MS = 2000;
+
+/** A followed log. It has `ended` while the application is stopped, and resumes when it starts. */
+export interface LogStream {
+  lines: readonly LogLine[];
+  state: "connecting" | "live" | "reconnecting" | "ended" | "failed";
+  /** The instances whose logs could not be read. */
+  problems: readonly Schemas["LogProblem"][];
+  /** Why the stream has `failed`. It is still tried again. */
+  error?: unknown;
+}
+
+interface LogSource {
+  app: string;
+  component?: string;
+  /** Earlier lines to load for each instance. */
+  tail?: number;
+}
+
+const INITIAL: LogStream = { lines: [], state: "connecting", problems: [] };
+
+/** Follow an application's logs. A lost connection resumes without gaps or duplicates. */
+export function useLogStream({ app, component = "", tail = 1000 }: LogSource): LogStream {
+  const [stream, setStream] = useState(INITIAL);
+  useEffect(() => {
+    const abort = new AbortController();
+    void followLogs({ app, component, tail }, abort.signal, setStream);
+    return () => {
+      abort.abort();
+      setStream(INITIAL);
+    };
+  }, [app, component, tail]);
+  return stream;
+}
+
+async function followLogs({ app, ...source }: LogSource, signal: AbortSignal, publish: (stream: LogStream) => void) {
+  const cursors = new LogCursors();
+  let stream = INITIAL;
+  let published = stream;
+  let pending: LogLine[] = [];
+  let id = 0;
+  const merge = () => {
+    if (pending.length) stream = { ...stream, lines: appendLines(stream.lines, pending) };
+    pending = [];
+  };
+  const timer = setInterval(() => {
+    merge();
+    if (stream !== published) publish(stream);
+    published = stream;
+  }, FLUSH_INTERVAL_MS);
+  signal.addEventListener("abort", () => clearInterval(timer));
+  const onOpen = () => {
+    // The stream of a stopped application opens and ends at once.
+    if (stream.state !== "ended") stream = { lines: stream.lines, state: "live", problems: [] };
+  };
+
+  while (!signal.aborted) {
+    const query = { ...source, follow: true, after: cursors.resume() };
+    const path = `/api/v1/apps/${encodeURIComponent(app)}/logs`;
+    try {
+      for await (const { data } of streamEvents<Schemas["LogEntry" | "LogProblem"]>(path, { signal, query, onOpen })) {
+        if (stream.state !== "live") stream = { lines: stream.lines, state: "live", problems: [] };
+        if ("code" in data) stream = { ...stream, problems: [...stream.problems.slice(-9), data] };
+        else if (cursors.accept(data)) pending.push(toLogLine(data, id++));
+        // Timers barely run in a background tab.
+        if (pending.length >= MAX_PENDING_LINES) merge();
+      }
+      stream = { ...stream, state: "ended" };
+    } catch (error) {
+      const offline = toProblem(error).code === CONNECTION_FAILED;
+      stream = { ...stream, state: offline ? "reconnecting" : "failed", error: offline ? undefined : error };
+    }
+    await new Promise((resolve) => setTimeout(resolve, RECONNECT_DELAY_MS));
+  }
+}
