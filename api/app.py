@@ -53,7 +53,7 @@ from api.routes import (
     volumes,
     workflow_replay,
 )
-from api.routes.compat import application, deploy, nodes, resource
+from api.routes.compat import application, deploy, nodes, resource, resource_form
 
 DESCRIPTION = """
 IARNet deploys applications from Git repositories.
@@ -114,6 +114,7 @@ ROUTERS = (
     drafts.router,
     registries.router,
     *(ca.router, providers.router, reconciliation.router, secrets.router, volumes.router, workflow_replay.router),
+    resource_form.router,
     peers.router,
     leases.router,
     adoptions.router,

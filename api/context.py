@@ -13,7 +13,7 @@ from temporalio.client import Client
 from iarnet.control.adoption import AdoptionService
 from iarnet.gateway.base import Gateway
 from iarnet.models.analysis import Analysis
-from iarnet.models.provider import ProviderHealth, ProviderRegistration
+from iarnet.models.provider import ProviderHealth, ProviderInspection, ProviderRegistration
 from iarnet.models.source import GitSource, RemoteRefs
 from iarnet.models.workflow_io import ReplayReport
 from iarnet.monitoring.published_ports import PublishedPortChecker
@@ -33,6 +33,8 @@ class ApiContext:
     """Dependencies and node settings that are available to every route.
 
     Attributes:
+        inspect_provider: Connects to a provider once, without registering it.
+        refresh_provider: Applies a provider's stored registration and measures it, if this process monitors it.
         replay: Replays a run, given a workflow ID and a run ID (None for the latest run).
         analyze: Analyzes a repository with the given application variables, without importing it.
         list_refs: Lists the branches and tags of a repository, without importing it.
@@ -59,6 +61,8 @@ class ApiContext:
     namespace: str
     clock: Callable[[], datetime]
     add_provider: Callable[[ProviderRegistration], Awaitable[ProviderHealth]]
+    inspect_provider: Callable[[ProviderRegistration], Awaitable[ProviderInspection]]
+    refresh_provider: Callable[[str], Awaitable[None]]
     remove_provider: Callable[[str], Awaitable[None]]
     replay: Callable[[str, str | None], Awaitable[ReplayReport]]
     analyze: Callable[[GitSource, Mapping[str, str]], Awaitable[Analysis]]

@@ -1,10 +1,16 @@
 """Registration of providers, shared by the versioned and the compatibility API."""
 
+import uuid
+from collections.abc import Mapping
+
 from api.access import authorize
 from api.context import ApiContext
-from iarnet.errors import AlreadyExists
+from api.schemas.providers import ConnectionTest, ProviderChanges
+from api.views.connection_tests import describe_failed_inspection, describe_inspection
+from api.views.resources import get_resource
+from iarnet.errors import AlreadyExists, Conflict, IarnetError, InvalidInput, ProviderRefused, ProviderUnavailable
 from iarnet.models.access import Principal, Resource
-from iarnet.models.provider import ProviderHealth, ProviderRegistration
+from iarnet.models.provider import ProviderHealth, ProviderInspection, ProviderRegistration
 
 _CREDENTIAL_KEYS = ("kubeconfig", "client_key", "ssh_key", "token", "password")
 
@@ -18,12 +24,10 @@ async def register_provider(
         Forbidden: The principal may not use the node's own service account.
         AlreadyExists: The ID is in use.
     """
-    if "in_cluster" in request.config:
-        authorize(principal, "node.impersonate", Resource(kind="node"))
+    _authorize_service_account(principal, request)
     names = {key: f"{request.secret_prefix}/{key}" for key in request.config if key in _CREDENTIAL_KEYS}
-    if names and await _is_registered(context, request.id):
-        hint = "Choose another name, or remove the existing provider first."
-        raise AlreadyExists(f"Provider {request.id!r} already exists.", where=request.id, hint=hint)
+    if names:
+        await _require_unregistered(context, request.id)
     for key, name in names.items():
         await context.secrets.put(name, request.config[key])
     config = {key: value for key, value in request.config.items() if key not in names}
@@ -38,6 +42,36 @@ async def register_provider(
         raise
 
 
+async def check_registration(
+    context: ApiContext, principal: Principal, request: ProviderRegistration
+) -> ConnectionTest:
+    """Test what `register_provider` would connect to, and keep nothing. Raises `Forbidden`."""
+    _authorize_service_account(principal, request)
+    try:
+        await _require_unregistered(context, request.id)
+        return describe_inspection(request.type, await _inspect(context, request))
+    except IarnetError as error:
+        return describe_failed_inspection(request.type, error)
+
+
+async def edit_provider(context: ApiContext, provider_id: str, changes: ProviderChanges) -> None:
+    """Change a registered provider. If new credentials don't work, nothing changes.
+
+    Raises:
+        NotFound: The provider does not exist.
+        Conflict: It was not added by a user.
+        InvalidInput: It has no such credential, or the new one is malformed.
+        ProviderUnavailable: It does not respond, or rejects the new credentials.
+        ProviderRefused: The new credentials lack a permission.
+    """
+    registration = await _get_registration(context, provider_id)
+    edited = registration.model_copy(update=changes.model_dump(exclude={"credentials"}, exclude_none=True))
+    if changes.credentials:
+        edited = await _replace_credentials(context, edited, changes.credentials)
+    await context.store.providers.update(edited)
+    await context.refresh_provider(provider_id)
+
+
 async def unregister_provider(context: ApiContext, provider_id: str) -> None:
     """Remove a provider, and the credentials that were stored with it."""
     registered = [r for r in await context.store.providers.list_registrations() if r.id == provider_id]
@@ -46,6 +80,70 @@ async def unregister_provider(context: ApiContext, provider_id: str) -> None:
         for name in registration.secrets.values():
             if name.startswith(f"{registration.secret_prefix}/"):
                 await context.secrets.delete(name)
+
+
+def _authorize_service_account(principal: Principal, request: ProviderRegistration) -> None:
+    if "in_cluster" in request.config:
+        authorize(principal, "node.impersonate", Resource(kind="node"))
+
+
+async def _inspect(context: ApiContext, request: ProviderRegistration) -> ProviderInspection:
+    """Inspect a provider. The credentials in `config` are secrets for that long, apart from any that are in use."""
+    prefix = f"{request.secret_prefix}/test-{uuid.uuid4().hex}"
+    names = {key: f"{prefix}/{key}" for key in request.config if key in _CREDENTIAL_KEYS}
+    config = {key: value for key, value in request.config.items() if key not in names}
+    try:
+        for key, name in names.items():
+            await context.secrets.put(name, request.config[key])
+        return await context.inspect_provider(
+            request.model_copy(update={"config": config, "secrets": request.secrets | names})
+        )
+    finally:
+        await context.secrets.delete(prefix)
+
+
+async def _get_registration(context: ApiContext, provider_id: str) -> ProviderRegistration:
+    for registration in await context.store.providers.list_registrations():
+        if registration.id == provider_id:
+            return registration
+    if (await get_resource(context, provider_id)).node_id:
+        raise Conflict(f"{provider_id} is a peer's provider.", where=provider_id, hint="Edit it on that node.")
+    hint = "Set its labels with docker.labels or kubernetes.labels in the node's configuration."
+    raise Conflict(f"{provider_id} is defined by the node's configuration.", where=provider_id, hint=hint)
+
+
+async def _replace_credentials(
+    context: ApiContext, registration: ProviderRegistration, credentials: Mapping[str, str]
+) -> ProviderRegistration:
+    """Test and store new credentials, and return the registration that refers to them."""
+    if unknown := sorted(credentials.keys() - set(registration.credential_keys)):
+        known = ", ".join(registration.credential_keys) or "none"
+        raise InvalidInput(
+            f"Provider {registration.id} has no credential {unknown[0]!r}.",
+            where=f"credentials.{unknown[0]}",
+            hint=f"Its credentials: {known}. To connect in another way, remove the provider and add it again.",
+        )
+    candidate = registration.model_copy(update={"config": {**registration.config, **credentials}})
+    health = (await _inspect(context, candidate)).health
+    if not health.reachable:
+        kind = ProviderRefused if health.missing_permissions else ProviderUnavailable
+        raise kind(health.problem, where=registration.id, hint=f"Nothing was changed. {health.hint}".strip())
+    config, names = dict(registration.config), dict(registration.secrets)
+    for key, value in credentials.items():
+        if key not in names:
+            config[key] = value
+            continue
+        # A secret that a user stored may have other uses, so it is never overwritten.
+        if not names[key].startswith(f"{registration.secret_prefix}/"):
+            names[key] = f"{registration.secret_prefix}/{key}"
+        await context.secrets.put(names[key], value)
+    return registration.model_copy(update={"config": config, "secrets": names})
+
+
+async def _require_unregistered(context: ApiContext, provider_id: str) -> None:
+    if await _is_registered(context, provider_id):
+        hint = "Choose another name, or remove the existing provider first."
+        raise AlreadyExists(f"Provider {provider_id!r} already exists.", where=provider_id, hint=hint)
 
 
 async def _is_registered(context: ApiContext, provider_id: str) -> bool:

@@ -641,6 +641,8 @@ def _create_api_context(
         namespace=settings.temporal.namespace,
         clock=utc_now,
         add_provider=supervisor.add,
+        inspect_provider=supervisor.inspect,
+        refresh_provider=supervisor.refresh,
         remove_provider=supervisor.remove,
         replay=partial(replay.replay_workflow, connected.client),
         analyze=analysis.create_one_off_analyzer(settings, adapters.secrets).analyze,

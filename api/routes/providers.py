@@ -6,8 +6,10 @@ from pydantic import Field
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import PrincipalDep, require
-from api.provider_registration import register_provider, unregister_provider
+from api.provider_registration import check_registration, edit_provider, register_provider, unregister_provider
+from api.schemas.providers import ComputeResource, ConnectionTest, ProviderChanges, WorkloadList
 from api.schemas.requests import PlainText
+from api.views import resources
 from iarnet.errors import AlreadyExists, Conflict, NotFound, ProviderRefused, ProviderUnavailable
 from iarnet.models.base import Value
 from iarnet.models.peer_feed import DiscoveredProvider
@@ -80,6 +82,18 @@ async def add_provider(
     return ProviderAdded(id=body.id, health=health)
 
 
+@router.post(
+    "/connection-tests",
+    operation_id="testConnection",
+    summary="Test a provider before adding it",
+    responses=error_responses(),
+    dependencies=[require("provider.manage", "provider")],
+)
+async def test_connection(body: ProviderRegistration, context: ContextDep, principal: PrincipalDep) -> ConnectionTest:
+    """Connect to a provider without registering it, and return the result of each check. Nothing is stored."""
+    return await check_registration(context, principal, body)
+
+
 @router.get(
     "/providers/{provider_id}",
     operation_id="getProvider",
@@ -94,6 +108,32 @@ async def get_provider(provider_id: PlainText, context: ContextDep) -> ProviderS
         hint = "List providers with `iarnet providers ls`."
         raise NotFound(f"Provider {provider_id!r} not found.", where=provider_id, hint=hint)
     return found
+
+
+@router.patch(
+    "/providers/{provider_id}",
+    operation_id="editProvider",
+    summary="Edit a provider",
+    responses=error_responses(NotFound, Conflict, ProviderRefused, ProviderUnavailable),
+    dependencies=[require("provider.manage", "provider")],
+)
+async def patch_provider(provider_id: PlainText, body: ProviderChanges, context: ContextDep) -> ComputeResource:
+    """Change a registered provider's name, description, location, labels or credentials, without restarting it."""
+    await edit_provider(context, provider_id, body)
+    return await resources.get_resource(context, provider_id)
+
+
+@router.post(
+    "/providers/{provider_id}/refresh",
+    operation_id="refreshProvider",
+    summary="Refresh a provider",
+    responses=error_responses(NotFound, ProviderRefused, ProviderUnavailable),
+    dependencies=[require("provider.manage", "provider")],
+)
+async def refresh_provider(provider_id: PlainText, context: ContextDep) -> ComputeResource:
+    """Check and measure a provider now. If this node does not monitor it, return its last reported state."""
+    await context.refresh_provider(provider_id)
+    return await resources.get_resource(context, provider_id)
 
 
 @router.delete(
@@ -126,6 +166,18 @@ async def test_provider(provider_id: PlainText, context: ContextDep) -> Provider
             raise
         return health  # the recorded reason why connecting failed at startup
     return await check_provider_access(provider)
+
+
+@router.get(
+    "/workloads",
+    operation_id="listWorkloads",
+    summary="List what runs where",
+    responses=error_responses(),
+    dependencies=[require("app.read", "app")],
+)
+async def list_workloads(context: ContextDep, provider: PlainText | None = None) -> WorkloadList:
+    """Return the number of instances of each component on each provider, or on one `provider`."""
+    return WorkloadList(workloads=await resources.list_workloads(context, provider))
 
 
 @router.get(

@@ -266,7 +266,9 @@ def _build_app() -> typer.Typer:
             "List and manage providers.",
             ls=providers.list_providers,
             add=providers.add_provider,
+            edit=providers.edit_provider,
             test=providers.check_provider,
+            refresh=providers.refresh_provider,
             rm=providers.remove_provider,
         ),
         _build_group(

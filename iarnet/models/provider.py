@@ -131,6 +131,8 @@ class ProviderRegistration(Value):
     name: str
     type: ProviderType
     url: str = Field(default="", examples=["ssh://me@rack-2"])
+    description: str = ""
+    location: str = ""
     origin: ProviderOrigin = "external"
     config: dict[str, str] = {}
     secrets: dict[str, str] = {}
@@ -141,6 +143,11 @@ class ProviderRegistration(Value):
     def secret_prefix(self) -> str:
         """The name below which the credentials that were submitted with the registration are stored."""
         return f"credentials/provider-{self.id}"
+
+    @property
+    def credential_keys(self) -> list[str]:
+        """The credentials that can be replaced: its secrets, and the certificate that belongs to a client key."""
+        return sorted({*self.secrets, *({"client_cert"} & self.config.keys())})
 
 
 class MissingPermission(Value):
@@ -164,6 +171,13 @@ class ProviderHealth(Value):
     problem: str = ""
     hint: str = ""
     missing_permissions: tuple[MissingPermission, ...] = ()
+
+
+class ProviderInspection(Value):
+    """What a connection test found. `capacity` is the whole machine's or cluster's, or None if it cannot be used."""
+
+    health: ProviderHealth
+    capacity: Capacity | None = None
 
 
 class ProviderState(Value):

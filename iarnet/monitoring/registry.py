@@ -49,6 +49,11 @@ class ProviderMonitorRegistry:
         for provider_id in list(self._tasks):
             await self.remove(provider_id)
 
+    async def measure(self, provider_id: str) -> None:
+        """Check and measure a provider now, if it has a monitor."""
+        if monitor := self._monitors.get(provider_id):
+            await monitor.measure()
+
     async def report_unreachable(self, provider_id: str, health: ProviderHealth) -> None:
         """Report a provider as unreachable at once, if it has a monitor."""
         if monitor := self._monitors.get(provider_id):

@@ -3,13 +3,15 @@
 import asyncio
 import tempfile
 from collections.abc import Callable, Iterable
+from contextlib import aclosing
 from pathlib import Path
 from urllib.parse import urlsplit
 
 from iarnet.errors import AlreadyExists, InvalidInput, NotFound
-from iarnet.models.provider import ProviderInfo, ProviderRegistration, ProviderType
+from iarnet.models.provider import ProviderInfo, ProviderInspection, ProviderRegistration, ProviderType
 from iarnet.models.resources import ProviderLimits
 from iarnet.providers.base import LOCAL_PROVIDER_ID, Provider, ProviderFactory, RegistrationResolver, SecretReader
+from iarnet.providers.capabilities import check_provider_access
 from iarnet.providers.docker.factory import DockerOptions, DockerProviderFactory
 
 
@@ -31,7 +33,7 @@ class ProviderRegistry:
         self._docker = DockerProviderFactory(owner, secrets, docker)
         self._factories: dict[ProviderType, ProviderFactory] = {"docker": self._docker}
         self._providers: dict[str, Provider] = {}
-        self._limits: dict[str, ProviderLimits | None] = {}
+        self._registrations: dict[str, ProviderRegistration] = {}
         self._directories: dict[str, tempfile.TemporaryDirectory[str]] = {}
 
     def get(self, provider_id: str) -> Provider:
@@ -52,7 +54,8 @@ class ProviderRegistry:
 
     def get_limits(self, provider_id: str) -> ProviderLimits | None:
         """Return the limits that a provider was registered with, if any."""
-        return self._limits.get(provider_id)
+        registration = self._registrations.get(provider_id)
+        return registration.limits if registration else None
 
     async def discover_local_docker(self, urls: Iterable[str]) -> Provider | None:
         """Add the first reachable engine among `urls` as the local provider and return it.
@@ -99,13 +102,41 @@ class ProviderRegistry:
             raise AlreadyExists(f"Provider {registration.id} already exists.", hint="Choose another ID.")
         provider, directory = await self._create_provider(registration)
         self._providers[registration.id] = provider
-        self._limits[registration.id] = registration.limits
+        self._registrations[registration.id] = registration
         self._directories[registration.id] = directory
         return provider
 
+    async def inspect(self, registration: ProviderRegistration) -> ProviderInspection:
+        """Connect to a provider once, without adding it. Raises like `resolve_registration`."""
+        provider, directory = await self._create_provider(await self.resolve_registration(registration))
+        try:
+            async with aclosing(provider):
+                health = await check_provider_access(provider)
+                capacity = await provider.capacity() if health.reachable else None
+        finally:
+            await asyncio.to_thread(directory.cleanup)
+        return ProviderInspection(health=health, capacity=capacity)
+
+    def is_outdated(self, registration: ProviderRegistration) -> bool:
+        """Return whether the provider was added from another version of this registration."""
+        return self._registrations.get(registration.id, registration) != registration
+
+    async def update(self, registration: ProviderRegistration) -> None:
+        """Apply a registration's name, labels and credentials to its provider, if it was added.
+
+        Open connections stay open; new ones use the new credentials. Raises `NotFound` if a secret doesn't exist.
+        """
+        if registration.id not in self._registrations:
+            return
+        provider, directory = self._providers[registration.id], self._directories[registration.id]
+        self._registrations[registration.id] = registration
+        provider.info = provider.info.model_copy(update={"name": registration.name, "labels": registration.labels})
+        if registration.type == "docker":  # a cluster's client reads the secret store itself
+            await self._docker.write_credentials(registration, Path(directory.name))
+
     async def unregister(self, provider_id: str) -> None:
         """Close a provider and delete its credential files. Its instances keep running."""
-        self._limits.pop(provider_id, None)
+        self._registrations.pop(provider_id, None)
         provider = self._providers.pop(provider_id, None)
         if provider is not None:
             await provider.aclose()

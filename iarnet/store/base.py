@@ -298,6 +298,13 @@ class ProviderRepository(Protocol):
         """Store a registration, or raise `AlreadyExists` if a different one has the same ID."""
         ...
 
+    async def update(self, registration: ProviderRegistration) -> None:
+        """Replace the registration with the same ID. Raises `NotFound`."""
+        ...
+
+    async def list_creation_times(self) -> dict[str, datetime]:
+        """Return when each provider's state was first stored, by ID."""
+
     async def list_registrations(self) -> list[ProviderRegistration]:
         """Return all registrations, sorted by ID."""
 

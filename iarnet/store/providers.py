@@ -1,10 +1,11 @@
 """SQL storage of provider registrations and last observed states."""
 
+from datetime import datetime
 from typing import Any
 
 from sqlalchemy import Connection, bindparam, select, update
 
-from iarnet.errors import AlreadyExists
+from iarnet.errors import AlreadyExists, NotFound
 from iarnet.models.provider import ProviderRegistration, ProviderState
 from iarnet.models.resources import Resources
 from iarnet.store.base import MAX_CLOCK_SKEW, Clock
@@ -21,6 +22,8 @@ from iarnet.store.tables import provider_states, registrations
 
 _REGISTRATIONS = select(registrations.c.registration).order_by(registrations.c.id)
 _STATES = select(provider_states.c.state).order_by(provider_states.c.id)
+_CREATION_TIMES = select(provider_states.c.id, provider_states.c.created_at)
+_REPLACE_REGISTRATION = update(registrations).where(registrations.c.id == bindparam("provider_id"))
 _NOT_OLDER = provider_states.c.seen_at <= on_conflict_excluded_columns(provider_states).seen_at
 _REPLACE_FUTURE_STATE = update(provider_states).where(
     provider_states.c.id == bindparam("provider_id"), provider_states.c.seen_at > bindparam("latest")
@@ -48,6 +51,17 @@ class SqlProviderRepository:
                 where=registration.id,
                 hint="Choose another ID, or remove that provider first.",
             )
+
+    async def update(self, registration: ProviderRegistration) -> None:
+        """Replace a registration, without restoring one that was deleted in the meantime."""
+        values = {"provider_id": registration.id, "registration": registration}
+        if not await self._database.write(lambda c: c.execute(_REPLACE_REGISTRATION, values).rowcount):
+            hint = "List providers with `iarnet providers ls`."
+            raise NotFound(f"Provider {registration.id} is not registered.", where=registration.id, hint=hint)
+
+    async def list_creation_times(self) -> dict[str, datetime]:
+        """Read when each state was inserted."""
+        return await self._database.read(lambda c: {r.id: r.created_at for r in select_rows(c, _CREATION_TIMES)})
 
     async def list_registrations(self) -> list[ProviderRegistration]:
         """Read all registrations, ordered by ID."""

@@ -173,6 +173,8 @@ provider_states = Table(
     Column("id", Text, primary_key=True),
     Column("state", JsonDocument(ProviderState), nullable=False),
     Column("seen_at", UtcDateTime, nullable=False),
+    # A default applies to the insert of an upsert, but not to its update.
+    Column("created_at", UtcDateTime, default=lambda context: context.get_current_parameters()["seen_at"]),
 )
 
 leases = Table(

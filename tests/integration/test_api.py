@@ -53,6 +53,7 @@ from iarnet.store.base import Store
 from tests.contract.store import builders
 from tests.registries import OfflineRegistryClient
 from tests.stores import new_store
+from tests.unit.api.conftest import inspect_memory_provider, skip_refresh
 
 TOKEN = "correct-horse"
 URL = "https://example.com/shop.git"
@@ -311,6 +312,8 @@ def api_context(store: Store, temporal: Client, memory: MemoryProvider, secrets:
         namespace="default",
         clock=lambda: datetime.now(UTC),
         add_provider=add_provider,
+        inspect_provider=inspect_memory_provider,
+        refresh_provider=skip_refresh,
         remove_provider=store.providers.unregister,
         replay=replay,
         analyze=analyze,

@@ -25,9 +25,11 @@ from tests.unit.api.conftest import (
     TOKEN,
     SingleProviderRegistry,
     analyze,
+    inspect_memory_provider,
     reject_provider,
     remove_unknown_provider,
     replay,
+    skip_refresh,
 )
 
 V1 = "/api/v1/communication"
@@ -56,6 +58,8 @@ async def client(harness: GatewayHarness) -> AsyncIterator[httpx.AsyncClient]:
         namespace="iarnet",
         clock=lambda: datetime.now(UTC),
         add_provider=reject_provider,
+        inspect_provider=inspect_memory_provider,
+        refresh_provider=skip_refresh,
         remove_provider=remove_unknown_provider,
         replay=replay,
         analyze=analyze,

@@ -22,7 +22,13 @@ from iarnet.errors import (
     ProviderRefused,
     ProviderUnavailable,
 )
-from iarnet.models.provider import ProviderHealth, ProviderInfo, ProviderRegistration, ProviderState
+from iarnet.models.provider import (
+    ProviderHealth,
+    ProviderInfo,
+    ProviderInspection,
+    ProviderRegistration,
+    ProviderState,
+)
 from iarnet.models.resources import Capacity, Resources
 from iarnet.models.sharing import is_borrowed
 from iarnet.monitoring.registry import ProviderMonitorRegistry
@@ -101,15 +107,7 @@ class ProviderSupervisor:
             InvalidInput: The registration is invalid or uses the local engine's ID.
             NotFound: A referenced secret does not exist.
         """
-        if registration.id == self.local_provider_id:
-            raise InvalidInput(
-                f"{self.local_provider_id} is this node's local Docker engine.", where="id", hint="Choose another ID."
-            )
-        if registration.id == LOCAL_CLUSTER_ID:
-            hint = "Choose another ID."
-            raise InvalidInput(f"{LOCAL_CLUSTER_ID} is reserved for a node's own cluster.", where="id", hint=hint)
-        if await self._is_discovered(registration.id):
-            raise AlreadyExists(f"{registration.id} is a peer's provider.", where="id", hint="Choose another ID.")
+        await self._require_unreserved(registration.id)
         registration = await self.providers.resolve_registration(registration)
         async with self._lock:
             provider = await self.providers.register(registration)
@@ -126,6 +124,19 @@ class ProviderSupervisor:
                 await self.providers.unregister(registration.id)
             return health
 
+    async def inspect(self, registration: ProviderRegistration) -> ProviderInspection:
+        """Connect to a provider once, without registering it. Raises like `add`."""
+        await self._require_unreserved(registration.id)
+        return await self.providers.inspect(registration)
+
+    async def refresh(self, provider_id: str) -> None:
+        """Apply a provider's stored registration, and measure it now if this node monitors it."""
+        async with self._lock:
+            for registration in await self.store.providers.list_registrations():
+                if registration.id == provider_id:
+                    await self.providers.update(registration)
+        await self.monitors.measure(provider_id)
+
     async def remove(self, provider_id: str) -> None:
         """Unregister a provider. If it is unreachable, the records of its instances are deleted too.
 
@@ -139,6 +150,15 @@ class ProviderSupervisor:
             await end_provider_watch(self.client, provider_id)
             await self._detach(provider_id)
             await self.store.providers.unregister(provider_id)
+
+    async def _require_unreserved(self, provider_id: str) -> None:
+        hint = "Choose another ID."
+        if provider_id == self.local_provider_id:
+            raise InvalidInput(f"{provider_id} is this node's local Docker engine.", where="id", hint=hint)
+        if provider_id == LOCAL_CLUSTER_ID:
+            raise InvalidInput(f"{provider_id} is reserved for a node's own cluster.", where="id", hint=hint)
+        if await self._is_discovered(provider_id):
+            raise AlreadyExists(f"{provider_id} is a peer's provider.", where="id", hint=hint)
 
     async def _run_sync_loop(self) -> None:
         while True:
@@ -221,11 +241,13 @@ class ProviderSupervisor:
             await self._report_error(previous, "The local Docker engine is disabled on this node.", hint)
 
     async def _restore(self) -> None:
-        """Attach the registered providers that this node owns and has not attached yet."""
+        """Attach the registered providers that this node owns and has not attached yet, and apply edits."""
         async with self._lock:
             registered = await self.store.providers.list_registrations()
             missing = [r for r in registered if not self._is_attached(r.id) and await self._owns_registered(r)]
             await asyncio.gather(*(self._restore_one(r) for r in missing))
+            for edited in filter(self.providers.is_outdated, registered):
+                await self.providers.update(edited)
 
     async def _owns_registered(self, registration: ProviderRegistration) -> bool:
         return await self._owns(registered_provider_info(registration, self.node))

@@ -42,3 +42,5 @@ async def _sync_registered(providers: ProviderRegistry, store: Store) -> None:
         await providers.unregister(id)
     for id in registered.keys() - known:
         await providers.register(registered[id])
+    for edited in filter(providers.is_outdated, registered.values()):
+        await providers.update(edited)

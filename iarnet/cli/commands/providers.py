@@ -76,6 +76,8 @@ def add_provider(
         str, typer.Option("--namespace", metavar="NAME", help="Run all applications in this namespace.")
     ] = "",
     title: Annotated[str, typer.Option("--title", metavar="TEXT", help="Display name. Defaults to the ID.")] = "",
+    description: Annotated[str, typer.Option("--description", metavar="TEXT", help="What it is used for.")] = "",
+    location: Annotated[str, typer.Option("--location", metavar="TEXT", help="Where it is, such as a room.")] = "",
     config: Annotated[
         list[str] | None,
         typer.Option(
@@ -103,6 +105,9 @@ def add_provider(
             help="Maximum cpu, memory, storage or gpu that applications may reserve, such as memory=8Gi. Repeatable.",
         ),
     ] = None,
+    dry_run: Annotated[
+        bool, typer.Option("--dry-run", help="Test the connection and show each check, but register nothing.")
+    ] = False,
 ) -> None:
     """Register a Docker engine or a Kubernetes cluster.
 
@@ -119,13 +124,75 @@ def add_provider(
         "name": title or provider,
         "type": kind,
         "url": url,
+        "description": description,
+        "location": location,
         "config": values | cluster,
         "secrets": parse_key_values(secrets, "--secret"),
         "labels": parse_key_values(labels, "--label"),
         "limits": _parse_limits(limits) if limits else None,
     }
+    if dry_run:
+        test = session.client.post("connection-tests", body=body)
+        session.output.print_result(test, "\n".join(map(_format_check, test["checks"])))
+        raise typer.Exit(0 if test["ok"] else EXIT_FAILED)
     found = session.client.post("providers", body=body)
     session.output.print_result(found, f"Added provider {provider}: {_format_health(found['health'])}")
+
+
+def edit_provider(
+    ctx: typer.Context,
+    provider: _ProviderArgument,
+    title: Annotated[str | None, typer.Option("--title", metavar="TEXT", help="Display name.")] = None,
+    description: Annotated[
+        str | None, typer.Option("--description", metavar="TEXT", help="What it is used for.")
+    ] = None,
+    location: Annotated[
+        str | None, typer.Option("--location", metavar="TEXT", help="Where it is, such as a room.")
+    ] = None,
+    labels: Annotated[
+        list[str] | None, typer.Option("--label", metavar="KEY=VALUE", help="Set a label. Repeatable.")
+    ] = None,
+    removed_labels: Annotated[
+        list[str] | None, typer.Option("--remove-label", metavar="KEY", help="Remove a label. Repeatable.")
+    ] = None,
+    credentials: Annotated[
+        list[str] | None,
+        typer.Option(
+            "--credential", metavar="KEY=@FILE", help="Replace a credential, such as token=@token.txt. Repeatable."
+        ),
+    ] = None,
+) -> None:
+    """Change a registered provider's name, description, location, labels or credentials.
+
+    New credentials are tested first. Running instances are not affected.
+    """
+    session = get_session(ctx)
+    texts = {"name": title, "description": description, "location": location}
+    body: dict[str, Any] = {key: text for key, text in texts.items() if text is not None}
+    if labels or removed_labels:
+        registered = session.client.get("providers")["registrations"]
+        current = next((each["labels"] for each in registered if each["id"] == provider), None)
+        kept = {} if current is None else _remove_labels(current, removed_labels or [])
+        body["labels"] = kept | parse_key_values(labels, "--label")
+    if credentials:
+        body["credentials"] = _read_credentials(credentials, session.cwd)
+    if not body:
+        raise InvalidInput("Nothing to change.", where="providers edit", hint="Pass an option, such as --title.")
+    session.output.print_result(session.client.patch("providers", provider, body=body), f"Updated {provider}.")
+
+
+def refresh_provider(ctx: typer.Context, provider: _ProviderArgument) -> None:
+    """Measure a provider's capacity now.
+
+    Exits with 1 if the provider is not connected.
+    """
+    session = get_session(ctx)
+    found = session.client.post("providers", provider, "refresh")
+    cpu, memory = found["cpu"], found["memory"]
+    usage = f"{cpu['used']:g} of {cpu['total']:g} cores and {memory['used']:.1f} of {memory['total']:.1f} GiB in use"
+    session.output.print_result(found, f"{provider}: {found['status']}: {to_single_line(found['problem']) or usage}")
+    if found["status"] != "connected":
+        raise typer.Exit(EXIT_FAILED)
 
 
 def check_provider(ctx: typer.Context, provider: _ProviderArgument) -> None:
@@ -193,6 +260,31 @@ def _format_health(health: dict[str, Any]) -> str:
     if health["hint"] and not health["reachable"]:
         lines.append(f"hint: {health['hint']}")
     return "\n  ".join(lines)
+
+
+def _format_check(check: dict[str, str]) -> str:
+    line = f"{check['name']:<12} {check['status']:<8} {check['message']}".rstrip()
+    return f"{line}\n  hint: {check['hint']}" if check["hint"] else line
+
+
+def _remove_labels(labels: dict[str, str], keys: list[str]) -> dict[str, str]:
+    if unknown := [key for key in keys if key not in labels]:
+        hint = f"Its labels: {', '.join(labels) or 'none'}."
+        raise InvalidInput(f"The provider has no label `{unknown[0]}`.", where="--remove-label", hint=hint)
+    return {key: value for key, value in labels.items() if key not in keys}
+
+
+def _read_credentials(texts: list[str], cwd: Path) -> dict[str, str]:
+    if not all(text.partition("=")[2].startswith("@") for text in texts):
+        hint = "Use KEY=@FILE, which keeps the value out of the shell's history."
+        raise InvalidInput("A credential must be read from a file.", where="--credential", hint=hint)
+    files = parse_key_values(texts, "--credential")
+    values = {key: _read_value(file, cwd) for key, file in files.items() if key != "kubeconfig"}
+    if "kubeconfig" in files:
+        from iarnet.providers.kubernetes.kubeconfig import inline_kubeconfig
+
+        values["kubeconfig"] = inline_kubeconfig(cwd / Path(files["kubeconfig"][1:]).expanduser(), "")
+    return values
 
 
 def _read_cluster_config(

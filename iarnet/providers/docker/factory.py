@@ -69,6 +69,14 @@ class DockerProviderFactory:
         gateway_image = None if registration.config.get("gateway") == "false" else self._options.gateway_image
         return self._create(info, await self._connection(registration, directory), gateway_image)
 
+    async def write_credentials(self, registration: ProviderRegistration, directory: Path) -> None:
+        """Replace the credential files in a provider's directory. Raises `NotFound` or `InvalidInput`."""
+        scheme = urlsplit(registration.url).scheme
+        if scheme == "tcp":
+            await self._write_tls_files(registration, directory)
+        elif scheme == "ssh":
+            await self._write_ssh_files(registration, directory)
+
     async def _connection(self, registration: ProviderRegistration, directory: Path) -> DockerEngineConnection:
         scheme = urlsplit(registration.url).scheme
         if scheme == "tcp":

@@ -25,7 +25,13 @@ from iarnet.models.edge import Edge
 from iarnet.models.instance import InstanceSpec, PortBinding
 from iarnet.models.placement import Placement, ProviderAssignment, ProviderRejection, ProviderScore
 from iarnet.models.plan import Plan
-from iarnet.models.provider import ProviderHealth, ProviderInfo, ProviderRegistration, ProviderState
+from iarnet.models.provider import (
+    ProviderHealth,
+    ProviderInfo,
+    ProviderInspection,
+    ProviderRegistration,
+    ProviderState,
+)
 from iarnet.models.resources import GIB, MIB, Capacity, Resources
 from iarnet.models.source import GitSource, RemoteRefs, SourceSnapshot
 from iarnet.models.workflow_io import ReplayReport
@@ -60,6 +66,15 @@ class SingleProviderRegistry:
 
 async def reject_provider(registration: ProviderRegistration) -> ProviderHealth:
     raise InvalidInput(f"can't connect {registration.type}", where="type")
+
+
+async def inspect_memory_provider(registration: ProviderRegistration) -> ProviderInspection:
+    provider = MemoryProvider(registration.id)
+    return ProviderInspection(health=await provider.check_health(), capacity=await provider.capacity())
+
+
+async def skip_refresh(provider_id: str) -> None:
+    """Do nothing, like a process that monitors no provider."""
 
 
 async def remove_unknown_provider(provider_id: str) -> None:
@@ -101,6 +116,8 @@ async def api_context(tmp_path: Path) -> AsyncIterator[ApiContext]:
         namespace="iarnet",
         clock=clock,
         add_provider=reject_provider,
+        inspect_provider=inspect_memory_provider,
+        refresh_provider=skip_refresh,
         remove_provider=remove_unknown_provider,
         replay=replay,
         analyze=analyze,

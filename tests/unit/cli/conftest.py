@@ -43,6 +43,7 @@ from iarnet.store.base import Store
 from tests.peers import StaticNetwork
 from tests.registries import OfflineRegistryClient
 from tests.stores import new_store
+from tests.unit.api.conftest import inspect_memory_provider, skip_refresh
 from tests.unit.api.recording_gateway import RecordingGateway
 from tests.unit.cli.scripted_workflows import WORKFLOWS
 from workers.temporal.embedded_server import find_temporal_binary
@@ -176,6 +177,8 @@ def _api(client: Client, store: Store):
             namespace="default",
             clock=lambda: datetime.now(UTC),
             add_provider=connected.add,
+            inspect_provider=inspect_memory_provider,
+            refresh_provider=skip_refresh,
             remove_provider=connected.remove,
             replay=replay,
             analyze=analyze,

@@ -1,0 +1,74 @@
+"""The documented `/api/resources` routes, which the console's Resources page uses."""
+
+from fastapi import APIRouter, Response
+
+from api.deps import ContextDep
+from api.errors import error_responses
+from api.permissions import PrincipalDep, require
+from api.provider_registration import register_provider
+from api.schemas.providers import ComputeResource, ComputeResourceList, ResourceForm
+from api.schemas.requests import derive_name
+from api.views import resources as views
+from iarnet.errors import AlreadyExists, InvalidInput, ProviderRefused, ProviderUnavailable
+from iarnet.models.provider import ProviderRegistration
+
+router = APIRouter(prefix="/api/resources", tags=["compat"])
+
+_DOCKER_CREDENTIALS = {"ssh": "ssh_key", "tcp": "client_key"}
+
+
+@router.get(
+    "",
+    operation_id="listResources",
+    summary="List resources",
+    responses=error_responses(),
+    dependencies=[require("provider.read", "provider")],
+)
+async def list_resources(context: ContextDep) -> ComputeResourceList:
+    """Return all providers with their status, capacity and description."""
+    return ComputeResourceList(resources=await views.list_resources(context))
+
+
+@router.post(
+    "",
+    operation_id="addResource",
+    summary="Add a resource",
+    status_code=201,
+    responses=error_responses(AlreadyExists, ProviderRefused, ProviderUnavailable),
+    dependencies=[require("provider.manage", "provider")],
+)
+async def add_resource(
+    body: ResourceForm, context: ContextDep, principal: PrincipalDep, response: Response
+) -> ComputeResource:
+    """Test the connection, and then register the provider. If the test fails, nothing is stored."""
+    registration = _build_registration(body)
+    await register_provider(context, principal, registration)
+    response.headers["Location"] = f"/api/v1/providers/{registration.id}"
+    return await views.get_resource(context, registration.id)
+
+
+def _build_registration(form: ResourceForm) -> ProviderRegistration:
+    if form.type == "vm":
+        raise InvalidInput(
+            "Resources of the type vm are not supported yet.",
+            where="type",
+            hint="Install Docker on the machine, and add it with the type docker and the URL ssh://user@host.",
+        )
+    return ProviderRegistration(
+        **form.model_dump(include={"name", "type", "url", "description", "location", "labels"}),
+        id=form.id or derive_name(form.name, ""),
+        config=form.config | ({_select_credential_key(form): form.token} if form.token else {}),
+    )
+
+
+def _select_credential_key(form: ResourceForm) -> str:
+    key = "token" if form.type == "kubernetes" else _DOCKER_CREDENTIALS.get(form.url.partition(":")[0].lower())
+    if key is None or (key == "client_key" and form.config.get("insecure") == "true"):
+        raise InvalidInput(
+            "A Docker engine takes a token only over SSH or TLS.",
+            where="token",
+            hint="Omit the token, or use ssh://user@host with a private key as the token.",
+        )
+    if key in form.config:
+        raise InvalidInput(f"Both token and config.{key} are set.", where="token", hint="Omit one of them.")
+    return key
