@@ -114,6 +114,23 @@ async def list_node_events(
     return EventList(events=await context.store.events.list("", after=after, limit=limit))
 
 
+@router.get(
+    "/node/events/recent",
+    operation_id="listRecentNodeEvents",
+    summary="List node events, newest first",
+    responses=error_responses(),
+    dependencies=[require("peer.read", "peer")],
+)
+async def list_recent_node_events(
+    context: ContextDep,
+    before: int = Query(MAX_ID, ge=1, le=MAX_ID, description="Return only events with a lower ID."),
+    limit: int = Query(100, ge=1, le=1000),
+) -> EventPage:
+    """Return the newest events about peers and this node's membership."""
+    found = await context.store.events.list_before("", before, limit + 1)
+    return EventPage(events=[*found[:limit]], next_before=found[limit - 1].id if len(found) > limit else None)
+
+
 async def _follow_events(context: ContextDep, app: str, after: int) -> AsyncIterator[ServerSentEvent]:
     while True:
         for event in await context.store.events.list(app, after=after):

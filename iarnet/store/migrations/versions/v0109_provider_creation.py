@@ -3,8 +3,8 @@
 import sqlalchemy as sa
 from alembic import op
 
-revision = "0108_from_0107"
-down_revision = "0107_from_0106"
+revision = "0109_from_0108"
+down_revision = "0108_from_0107"
 
 
 def upgrade() -> None:
