@@ -26,6 +26,7 @@ from api.routes import (
     app_analysis,
     apps,
     ca,
+    change_notices,
     changes,
     codec,
     deployments,
@@ -54,6 +55,8 @@ from api.routes import (
     workflow_replay,
 )
 from api.routes.compat import application, deploy, nodes, resource, resource_form
+from api.runs.status import WorkflowRunMonitor
+from api.streaming.change_feed import ChangeFeed
 
 DESCRIPTION = """
 IARNet deploys applications from Git repositories.
@@ -115,6 +118,7 @@ ROUTERS = (
     registries.router,
     *(ca.router, providers.router, reconciliation.router, secrets.router, volumes.router, workflow_replay.router),
     resource_form.router,
+    change_notices.router,
     peers.router,
     leases.router,
     adoptions.router,
@@ -151,6 +155,9 @@ def create_app(context: ApiContext, authenticate: Authenticator | None = None) -
     )
     app.state.context = context
     app.state.write_lock = asyncio.Lock()
+    app.state.change_feed = ChangeFeed(
+        context.store, WorkflowRunMonitor(client=context.temporal, store=context.store)
+    )
     errors.install_error_handlers(app)
     # `include_router` would rebuild every route, which takes longer than the rest of startup.
     app.router.routes.extend(routes)

@@ -5,7 +5,7 @@ Methods that write data of an app raise `NotFound` if the app was deleted.
 """
 
 import sys
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import AsyncGenerator, Callable, Collection, Sequence
 from datetime import datetime, timedelta
 from typing import Protocol
 
@@ -14,6 +14,7 @@ from iarnet.models.analysis import Analysis
 from iarnet.models.app import App, AppEvent, AppOverrides, AppStatus, Revision
 from iarnet.models.app_details import AppDetails
 from iarnet.models.app_traffic import AppMesh, AppTraffic, BorrowedTraffic
+from iarnet.models.change_notice import ChangeBatch
 from iarnet.models.control import AppState, ControlEntry
 from iarnet.models.deployment import Deployment, DeploymentFailure, DeploymentProgress, DeploymentStatus
 from iarnet.models.domains import AcmeChallenge, Certificate, Domain
@@ -150,6 +151,10 @@ class DeploymentRepository(Protocol):
         """Return an app's deployments, newest first. `before` selects those with a lower number."""
         ...
 
+    async def list_running(self) -> Sequence[Deployment]:
+        """Return the running deployments of all apps."""
+        ...
+
     async def get_last_successful_epoch(self, app: str) -> int:
         """Return the epoch of the app's last successful change, or 0 if there is none."""
         ...
@@ -222,6 +227,10 @@ class EventRepository(Protocol):
 
     async def save_build_log(self, app: str, component: str, image: str, lines: tuple[str, ...]) -> None:
         """Replace a component's build log with the last 2,000 of these lines."""
+        ...
+
+    async def get_last_id(self) -> int:
+        """Return the ID of the newest event, or 0."""
         ...
 
     async def get_build_log(self, app: str, component: str) -> tuple[str, ...]:
@@ -724,6 +733,13 @@ class Store(Protocol):
     @property
     def secrets(self) -> SecretRepository:
         """Encrypted secret values."""
+
+    def watch_changes(self) -> AsyncGenerator[ChangeBatch, None]:
+        """Yield None once the watch is established, then the subjects of the writes that any process commits.
+
+        A subject may be reported although nothing differs. Measurements of peers and secrets are not reported.
+        """
+        ...
 
     async def aclose(self) -> None:
         """Close the database connections."""

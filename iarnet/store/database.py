@@ -4,7 +4,7 @@ A transaction is a synchronous function of a connection, so it cannot await anyt
 on one thread, which is four times faster than a thread switch per statement, and PostgreSQL can retry it.
 """
 
-from collections.abc import Callable, Iterator
+from collections.abc import AsyncGenerator, Callable, Iterator
 from contextlib import contextmanager
 from typing import Protocol, TypeVar
 
@@ -13,6 +13,7 @@ from sqlalchemy.exc import DBAPIError, IntegrityError, InterfaceError, Operation
 from sqlalchemy.exc import TimeoutError as PoolTimeout
 
 from iarnet.errors import NotFound, StoreUnavailable
+from iarnet.models.change_notice import ChangeBatch
 
 T = TypeVar("T")
 
@@ -41,6 +42,10 @@ class Database(Protocol):
 
     async def write_serializable(self, work: Callable[[Connection], T]) -> T:
         """Run a serializable write transaction. `work` may be retried from the start."""
+        ...
+
+    def watch_changes(self) -> AsyncGenerator[ChangeBatch, None]:
+        """Yield None once the watch is established, then the subjects of the writes that any process commits."""
         ...
 
     async def aclose(self) -> None:

@@ -1,5 +1,6 @@
 """SQL storage of deployments. An app's newest deployment has its highest epoch."""
 
+from collections.abc import Sequence
 from datetime import datetime
 from typing import Any
 
@@ -94,6 +95,12 @@ class SqlDeploymentRepository:
             lambda c: [
                 _row_to_deployment(row) for row in select_rows(c, query, page, app=app, status=status, cause=cause)
             ]
+        )
+
+    async def list_running(self) -> Sequence[Deployment]:
+        """Read the running deployments, without their plans and requests."""
+        return await self._database.read(
+            lambda c: [_row_to_deployment(row) for row in select_rows(c, _DEPLOYMENTS, status="running")]
         )
 
     async def get_last_successful_epoch(self, app: str) -> int:

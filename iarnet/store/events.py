@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from datetime import datetime
 from typing import Any
 
-from sqlalchemy import Connection, Row, Text, bindparam, delete, select, text, type_coerce
+from sqlalchemy import Connection, Row, Text, bindparam, delete, func, select, text, type_coerce
 
 from iarnet.models.app import AppEvent
 from iarnet.store.base import Clock
@@ -68,6 +68,10 @@ class SqlEventRepository:
         key = {"app": app, "component": component}
         values = {"image": image, "lines": lines[-BUILD_LOG_LINES:], "written_at": self._clock()}
         await self._database.write(lambda connection: upsert_row(connection, build_logs, key, values))
+
+    async def get_last_id(self) -> int:
+        """Read the highest event ID, or 0."""
+        return await self._database.read(lambda connection: connection.scalar(select(func.max(events.c.id)))) or 0
 
     async def get_build_log(self, app: str, component: str) -> tuple[str, ...]:
         """Read a component's build log, or an empty tuple."""

@@ -2,15 +2,17 @@
 
 import asyncio
 import time
-from collections.abc import Callable
-from typing import Any, TypeVar
+from collections.abc import AsyncGenerator, Callable
+from contextlib import suppress
+from typing import Any, TypeVar, cast
 
-from sqlalchemy import URL, Connection, Engine, event
+from sqlalchemy import URL, Connection, Engine, NullPool, event
 from sqlalchemy.dialects.postgresql import insert
 from sqlalchemy.exc import DBAPIError, InvalidatePoolError
 from sqlalchemy.ext.asyncio import create_async_engine
 
 from iarnet.errors import StoreUnavailable
+from iarnet.models.change_notice import MAX_BATCH_SIZE, ChangeBatch, ChangeNotice, SubjectKind
 from iarnet.store.database import DIALECT_INSERT_OPTION, format_database_url, get_sqlstate, translate_database_errors
 
 T = TypeVar("T")
@@ -26,6 +28,8 @@ The transaction had no effect and may succeed on retry.
 POOL_SIZE = 10
 """Connections per process, without overflow: a temporary connection costs as much as ten transactions."""
 _PING_AFTER_IDLE_S = 1.0
+_CHANGES_CHANNEL = "iarnet_changes"
+_WATCH_PING_INTERVAL_S = 15.0
 
 
 class PostgresDatabase:
@@ -74,6 +78,40 @@ class PostgresDatabase:
             where=format_database_url(self._url),
             hint="Try again. If the problem persists, check the database for long-running transactions.",
         )
+
+    async def watch_changes(self) -> AsyncGenerator[ChangeBatch, None]:
+        """Listen for the triggers' notifications, on a connection outside the pool."""
+        pending: set[ChangeNotice] = set()
+        woken = asyncio.Event()
+
+        def add_notice(_connection: object, _pid: int, _channel: str, payload: str) -> None:
+            kind, _, name = payload.partition(" ")
+            if len(pending) <= MAX_BATCH_SIZE:
+                pending.add(ChangeNotice(cast("SubjectKind", kind), name))
+            woken.set()
+
+        timeouts = {"timeout": _WATCH_PING_INTERVAL_S, "command_timeout": _WATCH_PING_INTERVAL_S}
+        engine = create_async_engine(
+            self._url, poolclass=NullPool, isolation_level="AUTOCOMMIT", connect_args=timeouts
+        )
+        with translate_database_errors(self._url):
+            async with engine.connect() as connection:
+                driver: Any = (await connection.get_raw_connection()).driver_connection
+                driver.add_termination_listener(lambda _connection: woken.set())
+                await driver.add_listener(_CHANGES_CHANNEL, add_notice)
+                yield None
+                while True:
+                    with suppress(TimeoutError):
+                        async with asyncio.timeout(_WATCH_PING_INTERVAL_S):
+                            await woken.wait()
+                    woken.clear()
+                    batch = frozenset(pending)
+                    pending.clear()
+                    if batch:
+                        yield batch if len(batch) <= MAX_BATCH_SIZE else None
+                    if not batch or driver.is_closed():
+                        # A lost connection is otherwise as silent as an idle database.
+                        await connection.exec_driver_sql("SELECT 1")
 
     async def aclose(self) -> None:
         """Dispose of the connection pool."""

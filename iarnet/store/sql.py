@@ -1,5 +1,8 @@
 """The SQLAlchemy implementation of the store."""
 
+from collections.abc import AsyncGenerator
+
+from iarnet.models.change_notice import ChangeBatch
 from iarnet.store.app_details import SqlAppDetailsRepository
 from iarnet.store.apps import SqlAppRepository
 from iarnet.store.base import Clock
@@ -43,6 +46,10 @@ class SqlStore:
         self.input_claims = SqlInputClaimRepository(database)
         self.installation = SqlInstallationRepository(database)
         self.secrets = SqlSecretRepository(database, clock)
+
+    def watch_changes(self) -> AsyncGenerator[ChangeBatch, None]:
+        """Watch what the database's triggers announce."""
+        return self._database.watch_changes()
 
     async def aclose(self) -> None:
         """Close the underlying database."""

@@ -3,18 +3,23 @@
 import asyncio
 import sqlite3
 import time
-from collections.abc import Callable
+from collections.abc import AsyncGenerator, Callable
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from typing import Any, TypeVar
 
-from sqlalchemy import URL, Connection, create_engine, event
+from sqlalchemy import URL, Connection, bindparam, create_engine, event, func, select
 from sqlalchemy.dialects.sqlite import insert
 
+from iarnet.models.change_notice import MAX_BATCH_SIZE, ChangeBatch, ChangeNotice
 from iarnet.store.database import DIALECT_INSERT_OPTION, translate_database_errors
+from iarnet.store.tables import change_log
 
 T = TypeVar("T")
 
 _READER_THREADS = 4
+_WATCH_INTERVAL_S = 0.05
+_CHANGES_AFTER = select(change_log).where(change_log.c.id > bindparam("after")).order_by(change_log.c.id)
 
 
 class SqliteDatabase:
@@ -62,6 +67,16 @@ class SqliteDatabase:
         """Run `work` as an ordinary write; SQLite allows only one writer at a time."""
         return await self.write(work)
 
+    async def watch_changes(self) -> AsyncGenerator[ChangeBatch, None]:
+        """Poll `change_log`, because SQLite cannot notify another process."""
+        after = await self.read(lambda connection: connection.scalar(select(func.max(change_log.c.id)))) or 0
+        yield None
+        while True:
+            await asyncio.sleep(_WATCH_INTERVAL_S)
+            after, batch = await self.read(partial(_read_changes, after=after))
+            if batch != frozenset():
+                yield batch
+
     async def aclose(self) -> None:
         """Wait for pending transactions and close the connections."""
         for threads in (self._writer, self._readers):
@@ -72,6 +87,15 @@ class SqliteDatabase:
         _switch_to_wal(connection, time.monotonic() + self._busy_timeout_s)
         for pragma in ("synchronous = NORMAL", "foreign_keys = ON"):
             connection.execute(f"PRAGMA {pragma}").close()
+
+
+def _read_changes(connection: Connection, after: int) -> tuple[int, ChangeBatch]:
+    """Return the newest ID in the log, and the changes after the ID `after`; None if some were pruned."""
+    rows = connection.execute(_CHANGES_AFTER, {"after": after}).all()
+    if not rows:
+        return after, frozenset()
+    batch = frozenset(ChangeNotice(row.kind, row.name) for row in rows)
+    return rows[-1].id, batch if rows[0].id == after + 1 and len(batch) <= MAX_BATCH_SIZE else None
 
 
 def _switch_to_wal(connection: Any, deadline: float) -> None:

@@ -78,7 +78,7 @@ deployments = Table(
     Column("workflow_id", Text, nullable=False),
     Column("run_id", Text, nullable=False, unique=True),
     Column("node", Text, nullable=False),
-    Column("status", Text, nullable=False),
+    Column("status", Text, nullable=False, index=True),
     Column("revision", Integer, nullable=False),
     Column("previous_revision", Integer, nullable=False),
     Column("progress", JsonDocument(DeploymentProgress)),
@@ -288,6 +288,15 @@ challenges = Table(
     _host_key(),
     Column("token", Text, primary_key=True),
     Column("challenge", JsonDocument(AcmeChallenge), nullable=False),
+)
+
+# The newest change notices, with consecutive IDs. Triggers write it, on SQLite only: PostgreSQL has NOTIFY.
+change_log = Table(
+    "change_log",
+    metadata,
+    Column("id", Integer, primary_key=True),
+    Column("kind", Text, nullable=False),
+    Column("name", Text, nullable=False),
 )
 
 # A single row, inserted by the migration.

@@ -1,0 +1,19 @@
+"""Notices that the stored state of an application, provider or peer has changed."""
+
+from typing import Literal, NamedTuple
+
+SubjectKind = Literal["app", "provider", "peer"]
+
+
+class ChangeNotice(NamedTuple):
+    """The subject of a change: an application's name, or a provider's or peer's ID. An empty name stands for any."""
+
+    kind: SubjectKind
+    name: str
+
+
+ChangeBatch = frozenset[ChangeNotice] | None
+"""The subjects that have changed since the previous batch, or None if any may have."""
+
+MAX_BATCH_SIZE = 1000
+"""More subjects than this are reported as None, which bounds the memory that a slow reader takes."""
