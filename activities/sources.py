@@ -5,7 +5,7 @@ from temporalio import activity
 from activities.errors import may_be_last_attempt
 from activities.heartbeat import auto_heartbeat
 from iarnet.builds.base import ImageBuilder
-from iarnet.errors import IarnetError
+from iarnet.errors import IarnetError, RefNotFound
 from iarnet.models.app import App
 from iarnet.models.source import GitSource
 from iarnet.models.variables import variable_secret_prefix
@@ -40,7 +40,7 @@ class SourceActivities:
             git = _effective_git_source(app, request)
             before = await self._store.revisions.get_source(request.app)
             try:
-                source = await self._sources.fetch(request.app, git, await self._sources.resolve(git))
+                source = await self._sources.fetch(request.app, git, await self._resolve_upstream(request.app, git))
             except IarnetError as error:
                 if request.git and git == app.git and may_be_last_attempt(error):
                     await self._discard(app)
@@ -51,6 +51,17 @@ class SourceActivities:
             await self._store.revisions.save_source(source.model_copy(update={"fetched_at": self._clock()}))
             changed = before is None or before.app_tree != source.app_tree
             return ImportAppResult(app=request.app, commit=source.commit, tree=source.tree, changed=changed)
+
+    async def _resolve_upstream(self, app: str, git: GitSource) -> str:
+        """Resolve the ref, refusing an edit: an import would replace the only durable copy of its objects."""
+        commit = await self._sources.resolve(git)
+        if (known := await self._store.revisions.get_source(app, commit)) and known.edit:
+            raise RefNotFound(
+                f"Commit {commit[:12]} was saved on this node and is not in the Git repository.",
+                where=git.ref,
+                hint=f"Deploy edits with `iarnet code deploy {app}`.",
+            )
+        return commit
 
     async def _discard(self, app: App) -> None:
         """Delete an application that was created only for this import, unless it has been used since."""

@@ -22,6 +22,7 @@ from iarnet.providers.base import Providers
 from iarnet.registries.client import RegistryClient
 from iarnet.secrets.base import SecretStore
 from iarnet.sharing.leases import LeaseService
+from iarnet.sources.base import CodeRepository
 from iarnet.store.base import Store
 
 if TYPE_CHECKING:
@@ -38,6 +39,7 @@ class ApiContext:
         replay: Replays a run, given a workflow ID and a run ID (None for the latest run).
         analyze: Analyzes a repository with the given application variables, without importing it.
         list_refs: Lists the branches and tags of a repository, without importing it.
+        code: Reads and edits source code.
         network: None in a process that serves only the API.
         membership: None in a process that runs no network (`iarnet api`).
         leases: None in a process that runs no network.
@@ -67,6 +69,7 @@ class ApiContext:
     replay: Callable[[str, str | None], Awaitable[ReplayReport]]
     analyze: Callable[[GitSource, Mapping[str, str]], Awaitable[Analysis]]
     list_refs: Callable[[GitSource], Awaitable[RemoteRefs]] | None = None
+    code: CodeRepository | None = None
     network: NetworkControl | None = None
     membership: "Membership | None" = None
     leases: LeaseService | None = None

@@ -63,6 +63,7 @@ from iarnet.runtime.address_file import publish_address
 from iarnet.runtime.ssrf_guard import HostAllowlist
 from iarnet.secrets.encrypted_store import EncryptedSecretStore
 from iarnet.sharing.traffic import BorrowedGateways
+from iarnet.sources.code_repository import GitCodeRepository
 from iarnet.sources.git import GitSourceStore
 from iarnet.store.factory import open_store
 from iarnet.store.sql import SqlStore
@@ -647,6 +648,7 @@ def _create_api_context(
         replay=partial(replay.replay_workflow, connected.client),
         analyze=analysis.create_one_off_analyzer(settings, adapters.secrets).analyze,
         list_refs=adapters.sources.list_refs,
+        code=GitCodeRepository(adapters.sources),
         network=network,
         leases=adapters.sharing.leases if network else None,
         adoption=adapters.control.adoption if network else None,

@@ -165,6 +165,7 @@ class RevisionResolver:
         deployed = {c.name for c in revision.components} - revision.skipped_components.keys()
         revision, is_new = await self._assign_number(await self._with_secret_versions(revision, deployed))
         notes += await self._list_analysis_notes(app, revision) if request.revision is None else ()
+        notes += await self._describe_replaced_edits(running, revision)
         builds = await self._build_requests(app, revision)
         return TargetRevision(
             revision, builds, is_new=is_new, has_overrides=True, generated_secrets=generated, notes=notes
@@ -190,6 +191,19 @@ class RevisionResolver:
     async def _list_analysis_notes(self, app: App, revision: Revision) -> tuple[str, ...]:
         _, analysis = await self._load_analysis(app, revision.commit, revision.settings)
         return tuple(warning.message for warning in analysis.warnings if warning.code in PLAN_NOTE_WARNINGS)
+
+    async def _describe_replaced_edits(self, running: Revision | None, new: Revision) -> tuple[str, ...]:
+        """Warn if upstream code replaces edits that were saved on the node."""
+        if running is None or running.tree == new.tree:
+            return ()
+        old, replacement = [await self._store.revisions.get_source(r.app, r.commit) for r in (running, new)]
+        if not (old and old.edit) or (replacement and replacement.edit):
+            return ()
+        return (
+            f"warning: Commit {new.commit[:12]} of the Git repository replaces the edits in revision "
+            f"r{running.number}. Export them with `iarnet code patch {new.app} --at r{running.number}`, or return to "
+            f"them with `iarnet rollback {new.app} --revision r{running.number}`.",
+        )
 
     async def _latest_stored(self, name: str) -> Revision | None:
         return next(iter(await self._store.revisions.list(name, limit=1)), None)

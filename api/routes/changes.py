@@ -155,7 +155,9 @@ async def retry_app(
     has_overrides = bool(body.settings or body.secrets or variables.settings or variables.secrets)
     if not has_overrides:
         _check_retryable(app, previous)
-    fetch = not has_overrides if body.fetch is None else body.fetch
+    fetch = body.fetch
+    if fetch is None:
+        fetch = not has_overrides and not await _deploys_edit(context.store, previous)
     changes = ChangeRequest(
         app=app, cause="retry", fetch=fetch, **body.model_dump(exclude={"fetch", *VariablesBody.model_fields})
     )
@@ -321,6 +323,12 @@ async def _find_request_to_retry(store: Store, app: str) -> ChangeRequest | None
     current = last.revision or await _last_running_revision(store, app)
     revision = None if last.cause in ("deploy", "retry") else current
     return ChangeRequest(app=app, cause=last.cause, revision=revision)
+
+
+async def _deploys_edit(store: Store, request: ChangeRequest | None) -> bool:
+    """Return whether a request names a commit that was saved on the node, which a fetch would replace."""
+    source = await store.revisions.get_source(request.app, request.commit) if request and request.commit else None
+    return bool(source and source.edit)
 
 
 async def _describe_retry(store: Store, request: ChangeRequest) -> str:

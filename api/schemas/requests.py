@@ -143,8 +143,8 @@ class ChangeBody(VariablesBody):
     fetch: StrictBoolean = Field(default=True, description="Fetch the latest commit first.")
     commit: Annotated[str, StringConstraints(pattern=r"^[0-9a-f]{40}([0-9a-f]{24})?$")] | None = Field(
         default=None,
-        description="Imported commit to deploy if `fetch` is false. Defaults to the running commit or, if there is "
-        "none, to the latest import.",
+        description="Imported or saved commit to deploy if `fetch` is false. Defaults to the running commit or, if "
+        "there is none, to the latest import.",
     )
     orphan_volumes: StrictBoolean = Field(default=False, description=_ORPHAN_VOLUMES)
     force: StrictBoolean = Field(
@@ -163,7 +163,9 @@ class RetryBody(VariablesBody):
         default="auto", description="`auto` reuses the policy of the retried deployment."
     )
     fetch: StrictBoolean | None = Field(
-        default=None, description="Fetch the latest commit first. Defaults to true unless overrides are specified."
+        default=None,
+        description="Fetch the latest commit first. Defaults to true, unless overrides are specified or the "
+        "deployment was of a saved edit.",
     )
     orphan_volumes: StrictBoolean = Field(default=False, description=_ORPHAN_VOLUMES)
 

@@ -33,6 +33,10 @@ class ApiClient:
         """Send a GET request to a path under `/api/v1` and return the decoded JSON."""
         return self._call("GET", path, query)
 
+    def download(self, *path: str, **query: Any) -> bytes:
+        """Send a GET request and return the body as it is."""
+        return self._send("GET", path, query).content
+
     def post(self, *path: str, body: Any = None, within_s: float = _READ_TIMEOUT_S) -> Any:
         """Send a POST request and return the decoded JSON, waiting up to `within_s` seconds."""
         return self._call("POST", path, {}, {} if body is None else body, within_s)
@@ -89,6 +93,17 @@ class ApiClient:
         body: Any = None,
         within_s: float = _READ_TIMEOUT_S,
     ) -> Any:
+        response = self._send(method, path, query, body, within_s)
+        return _decode_json(response) if response.content else None
+
+    def _send(
+        self,
+        method: str,
+        path: tuple[str, ...],
+        query: dict[str, Any],
+        body: Any = None,
+        within_s: float = _READ_TIMEOUT_S,
+    ) -> httpx.Response:
         with self._client(within_s) as client:
             try:
                 response = client.request(method, _api_path(path), params=_drop_none(query), json=body)
@@ -97,7 +112,7 @@ class ApiClient:
             except (httpx.InvalidURL, UnicodeError) as error:
                 raise InvalidInput(f"Invalid server URL: {error}", where=self.address) from error
         _raise_for_error(response)
-        return _decode_json(response) if response.content else None
+        return response
 
     def _client(self, read_s: float) -> httpx.Client:
         return httpx.Client(

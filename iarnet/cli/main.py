@@ -17,6 +17,7 @@ from iarnet.cli.commands import (
     apps,
     ca,
     changes,
+    code,
     doctor,
     domains,
     env,
@@ -47,7 +48,7 @@ GLOBAL_OPTIONS = {"--json": 0, "--server": 1, "--token": 1, "--config": 1, "--da
 """Global options and the number of values that each takes."""
 _EPILOG = "Global options: --json, --server, --token, --config, --data-dir. See `iarnet --help`."
 HELP_SECTIONS = {
-    "Deploy": ("deploy", "import", "branches", "analyze", "plan", "export", "retry", "rollback", "cancel"),
+    "Deploy": ("deploy", "import", "branches", "analyze", "plan", "export", "retry", "rollback", "cancel", "code"),
     "Manage applications": ("start", "stop", "restart", "scale", "exec", "delete", "env", "secrets", "volumes"),
     "Inspect": ("apps", "status", "logs", "events", "why", "replay"),
     "Traffic": ("domains", "routes", "endpoints", "ca"),
@@ -251,6 +252,18 @@ def _build_app() -> typer.Typer:
             ls=registries.list_registries,
             login=registries.log_in,
             logout=registries.log_out,
+        ),
+        _build_group(
+            "code",
+            "Browse, edit and deploy source code.",
+            ls=code.list_files,
+            cat=code.print_file,
+            diff=code.show_diff,
+            save=code.save_files,
+            log=code.list_edits,
+            deploy=code.deploy_edits,
+            patch=code.print_patch,
+            discard=code.discard_edits,
         ),
         _build_group("volumes", "List and delete volumes.", ls=volumes.list_volumes, rm=volumes.delete_volume),
         _build_group(

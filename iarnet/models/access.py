@@ -14,6 +14,8 @@ Action = Literal[
     "app.exec",
     "app.operate",
     "app.read",
+    "code.read",
+    "code.write",
     "docs.read",
     "lease.manage",
     "lease.read",
@@ -41,6 +43,8 @@ Action = Literal[
     "volume.read",
 ]
 """What a request does. `app.deploy` changes the code that runs; `app.operate` stops, starts or scales it.
+
+`code.read` shows source code, which `app.read` does not. `code.write` saves edits; running them needs `app.deploy`.
 
 `network.invite` creates join tokens, and an admin token hands out the key of the network's CA.
 

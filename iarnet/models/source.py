@@ -19,11 +19,21 @@ class GitSource(Value):
     subdir: str = ""
 
 
+class SourceEdit(Value):
+    """What recreates a commit that was saved on a node and exists in no remote repository.
+
+    `pack` is a thin Git pack, in Base64, with all objects that were added since the upstream commit `base`.
+    """
+
+    base: str = Field(pattern=r"^[0-9a-f]{40}$")
+    pack: str = Field(repr=False)
+
+
 class SourceSnapshot(Value):
-    """A fetched commit. `commit` and `tree` are hex object IDs in the node's Git object store.
+    """A fetched or saved commit. `commit` and `tree` are hex object IDs in the node's Git object store.
 
     `fetched_at` is when it was last requested, so the newest snapshot is the wanted one even after a return to an
-    older commit.
+    older commit. `edit` is set if the commit was saved on a node.
     """
 
     app: AppName
@@ -33,6 +43,7 @@ class SourceSnapshot(Value):
     message: str = ""
     author: str = ""
     fetched_at: Timestamp
+    edit: SourceEdit | None = None
 
     @property
     def app_tree(self) -> str:

@@ -1,10 +1,12 @@
 """Interfaces for fetching repositories and reading their file trees."""
 
 import re
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import AsyncIterator, Mapping, Sequence
 from dataclasses import dataclass
+from datetime import datetime
 from typing import IO, Protocol
 
+from iarnet.models.code import CommitDiff, EditCommit, FileContent, FileListing
 from iarnet.models.source import GitSource, RemoteRefs, SourceSnapshot
 
 
@@ -66,6 +68,51 @@ class SourceStore(Protocol):
 
     async def delete_app_sources(self, app: str) -> None:
         """Delete everything that was fetched for an application."""
+        ...
+
+
+@dataclass(frozen=True)
+class CommitRequest:
+    """The content of a new commit. `files` maps each path to its new text, or to None to delete the file."""
+
+    files: Mapping[str, str | None]
+    message: str
+    author: str
+    email: str
+    time: datetime
+
+
+class CodeRepository(Protocol):
+    """Reads and extends an application's commits. Paths are relative to the application's directory.
+
+    Every method raises the errors of `SourceStore.fetch` if it has to fetch a commit again.
+    """
+
+    async def list_files(self, source: SourceSnapshot, *, query: str, limit: int) -> FileListing:
+        """List up to `limit` files whose paths contain `query`, ignoring case."""
+        ...
+
+    async def read_file(self, source: SourceSnapshot, path: str) -> FileContent:
+        """Read the beginning of a file. Raises `InvalidInput` or `NotFound`."""
+        ...
+
+    async def compare(self, old: SourceSnapshot, new: SourceSnapshot, *, unified: bool) -> CommitDiff:
+        """List the files that differ and, with `unified`, return their diff as text."""
+        ...
+
+    async def create_commit(self, parent: SourceSnapshot, request: CommitRequest) -> SourceSnapshot:
+        """Return the snapshot of a new commit, which exists only once the caller stores it.
+
+        Raises `InvalidInput`, `NotFound` or `SourceTooLarge`.
+        """
+        ...
+
+    async def list_edits(self, head: SourceSnapshot) -> list[EditCommit]:
+        """Return the commits between the upstream commit and `head`, newest first."""
+        ...
+
+    async def format_patch(self, head: SourceSnapshot) -> bytes:
+        """Return the commits between the upstream commit and `head` as a mailbox for `git am`."""
         ...
 
 

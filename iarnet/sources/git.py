@@ -1,6 +1,7 @@
 """The Git source store: one bare repository per application."""
 
 import asyncio
+import base64
 import shutil
 from collections.abc import AsyncIterator, Awaitable, Callable
 from concurrent.futures import ThreadPoolExecutor
@@ -142,8 +143,25 @@ class GitSourceStore:
             source = await self._recall(app, tree) if self._recall else None
             if source is None:
                 raise
-        await self.fetch(app, source.git, source.commit)
+        await self.restore(source)
         return await self._open_tree(app, tree)
+
+    async def restore(self, source: SourceSnapshot) -> None:
+        """Make sure that a recorded commit is on disk. An edit is unpacked on top of its upstream commit."""
+        repository = self._repository(source.app)
+        marker = f"refs/iarnet{'-edits' if source.edit else ''}/{source.commit}"
+        if (repository / marker).exists():
+            return
+        await self.fetch(source.app, source.git, source.edit.base if source.edit else source.commit)
+        if source.edit:
+            # The lock keeps the rollback of a failed fetch from deleting this pack.
+            async with self._lock(source.app):
+                await asyncio.to_thread(self._add_pack, repository, base64.b64decode(source.edit.pack))
+                await self._git("update-ref", marker, source.commit, repository=repository)
+
+    def open_objects(self, app: str) -> GitObjectReader:
+        """Open an application's object database, which the caller closes. This blocks. Raises `NotFound`."""
+        return self._objects(self._repository(app))
 
     async def archive(self, app: str, tree: str, path: str = ".") -> AsyncIterator[bytes]:
         """Stream the directory at `path` as a reproducible tar archive."""
@@ -238,6 +256,13 @@ class GitSourceStore:
                 raise _too_large(self._limits.bytes)
         finally:
             tree.close()
+
+    def _add_pack(self, repository: Path, pack: bytes) -> None:
+        objects = self._objects(repository)
+        try:
+            objects.run("index-pack", "--stdin", "--fix-thin", "--strict", stdin=pack)
+        finally:
+            objects.close()
 
     def _size_guard(self, repository: Path) -> Callable[[], None]:
         before = _pack_bytes(repository)

@@ -4,19 +4,19 @@ import posixpath
 import subprocess
 import threading
 import weakref
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from functools import cached_property
 from pathlib import Path
 from typing import IO, TYPE_CHECKING, cast
 
 from iarnet.errors import NotFound, PrerequisiteMissing, SourceError, SourceTooLarge
 from iarnet.sources import ls_tree
+from iarnet.sources.git_errors import classify_local_git_error
 from iarnet.sources.ls_tree import TreeEntry
 
 if TYPE_CHECKING:
     from git import Repo
 
-_DIRECTORY, _SUBMODULE = "40000", "160000"
 _SHA_BYTES = 20
 _TIMEOUT_S = 60.0
 _MAX_LISTING_BYTES = 256 << 20
@@ -28,6 +28,7 @@ class GitObjectReader:
     """Thread-safe access to one repository's objects through a long-lived `git cat-file` process."""
 
     def __init__(self, repository: Path, *, git: str, env: dict[str, str]) -> None:
+        self.repository = repository
         self._git, self._env = git, env
         self._repo = _open_repo(repository, env)
         self._lock = threading.Lock()
@@ -75,9 +76,37 @@ class GitObjectReader:
         """Return the SHA of the directory at `path`, descending into submodules, or None if there is none."""
         found: str | None = tree
         for part in _path_segments(path):
-            child = self._children(found).get(part) if found else None
-            found = self.resolve_tree(child) if child else None
+            child = self.list_directory(found).get(part) if found else None
+            found = self.resolve_tree(child.sha) if child and (child.is_directory or child.is_submodule) else None
         return found
+
+    def list_directory(self, tree: str) -> dict[str, TreeEntry]:
+        """Map the names in a tree to their entries, without sizes."""
+        raw, offset, found = self.read(tree), 0, {}
+        while offset < len(raw):
+            end = raw.index(b"\0", offset)
+            mode, _, name = raw[offset:end].decode("utf-8", "surrogateescape").partition(" ")
+            offset = end + 1 + _SHA_BYTES
+            found[name] = TreeEntry(mode.zfill(6), raw[end + 1 : offset].hex(), 0, name)
+        return found
+
+    def read_output(self, limit: int, *args: str) -> bytes:
+        """Return the first `limit` bytes of a Git command's output, and stop the command. Raises `SourceError`."""
+        with self._stream(*args) as out:
+            return out.read(limit)
+
+    def run(self, *args: str, stdin: bytes, env: Mapping[str, str] | None = None) -> bytes:
+        """Run a Git command with additional environment variables and return its output. Raises `SourceError`."""
+        argv, env = [self._git, *args], {**self._env, **(env or {})}
+        try:
+            result = subprocess.run(
+                argv, input=stdin, env=env, cwd="/", capture_output=True, timeout=_TIMEOUT_S, check=False
+            )
+        except subprocess.TimeoutExpired as error:
+            raise _unreadable_error() from error
+        if result.returncode:
+            raise classify_local_git_error(args[0], result.stderr.decode("utf-8", "replace"))
+        return result.stdout
 
     def list_entries(self, tree: str, *, limit: int) -> list[TreeEntry]:
         """List all files, symlinks and submodules, sorted by path and including fetched submodules' contents.
@@ -122,17 +151,6 @@ class GitObjectReader:
         """Stop the background Git processes."""
         with self._lock:
             self._finalizer()
-
-    def _children(self, tree: str) -> dict[str, str]:
-        """Map the names of a tree's subdirectories and submodules to their SHAs."""
-        raw, offset, found = self.read(tree), 0, {}
-        while offset < len(raw):
-            end = raw.index(b"\0", offset)
-            mode, _, name = raw[offset:end].decode("utf-8", "surrogateescape").partition(" ")
-            offset = end + 1 + _SHA_BYTES
-            if mode in (_DIRECTORY, _SUBMODULE):
-                found[name] = raw[end + 1 : offset].hex()
-        return found
 
     def _listings(self, tree: str, limit: int, *options: str, prefix: str = "") -> list[tuple[str, list[str]]]:
         """Return (path prefix, lines) for the tree and for each fetched submodule."""

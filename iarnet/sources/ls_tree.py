@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from iarnet.errors import SourceError
 
-_FILE, _LINK, _SUBMODULE = "100", "120000", "160000"
+_FILE, _LINK, _SUBMODULE, _DIRECTORY = "100", "120000", "160000", "040000"
 _SHA_OFFSET = len("100644 blob ")
 _PATH_OFFSET = _SHA_OFFSET + 40 + 1
 _ILLEGAL_SEGMENTS = ("..", ".", ".git", "")
@@ -18,7 +18,7 @@ _SUSPECT = (re.compile(r"\.(?:[gG][iI][tT]|\.)?[/\0]"), re.compile(r"/[/\0]"), r
 
 
 class TreeEntry(NamedTuple):
-    """A file, symlink or submodule in a Git tree.
+    """A file, symlink, submodule or directory in a Git tree.
 
     `path` holds bytes that are not UTF-8 as surrogates. `size` is 0 if the listing has no sizes.
     """
@@ -27,6 +27,11 @@ class TreeEntry(NamedTuple):
     sha: str
     size: int
     path: str
+
+    @property
+    def is_directory(self) -> bool:
+        """Whether the entry is a directory. Recursive listings have none."""
+        return self.mode == _DIRECTORY
 
     @property
     def is_link(self) -> bool:

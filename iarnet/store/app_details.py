@@ -50,7 +50,7 @@ _DEPLOYED_AT = _newest(
     _SUCCEEDED & (deployments.c.revision > 0) & deployments.c.cause.not_in(("stop", "delete")),
 )
 _PLANS = _newest(select(deployments.c.app, deployments.c.plan), deployments, "number", _SUCCEEDED)
-_SOURCES = _newest(select(sources.c.source), sources, "fetched_at")
+_SOURCES = _newest(select(sources.c.source), sources, "fetched_at", ~sources.c.is_edit)
 _LATEST_REVISIONS = _newest(select(revisions.c.revision), revisions, "number")
 # The condition on the name alone lets SQLite use the primary key, which it does not for a list of pairs.
 _REVISIONS = _of_apps(select(revisions.c.revision), revisions).where(

@@ -181,8 +181,18 @@ class RevisionRepository(Protocol):
         """Store a source snapshot, replacing that of the same commit."""
 
     async def get_source(self, app: str, commit: str = "") -> SourceSnapshot | None:
-        """Return the snapshot of a commit, or the newest snapshot if `commit` is empty."""
+        """Return the snapshot of a commit, or that of the latest import if `commit` is empty."""
         ...
+
+    async def get_edit_head(self, app: str) -> SourceSnapshot | None:
+        """Return the last commit on the application's branch of edits, or None if there is no branch."""
+        ...
+
+    async def append_edit(self, source: SourceSnapshot, parent: str) -> None:
+        """Store an edit's snapshot and move the branch to it. Raises `Conflict` if the branch is not at `parent`."""
+
+    async def discard_edits(self, app: str, head: str) -> None:
+        """Delete the branch of edits, but not their snapshots. Raises `Conflict` if the branch is not at `head`."""
 
     async def find_source_by_tree(self, app: str, tree: str) -> SourceSnapshot | None:
         """Return the newest snapshot with this Git tree, or None."""

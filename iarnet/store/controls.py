@@ -78,7 +78,7 @@ def _insert_app(connection: Connection, state: AppState, deployment: Deployment)
     connection.execute(tables.revisions.insert(), {"app": app.name, "number": revision.number, "revision": revision})
     for source in state.sources:
         values = {"app": app.name, "commit": source.commit, "source": source, "fetched_at": source.fetched_at}
-        insert_if_absent(connection, tables.sources, values)
+        insert_if_absent(connection, tables.sources, values | {"is_edit": source.edit is not None})
     for each in (provider.state for provider in state.providers):
         values = {"state": each, "seen_at": each.seen_at}
         upsert_row(connection, tables.provider_states, {"id": each.info.id}, values)

@@ -10,12 +10,15 @@ from iarnet.errors import Conflict
 from iarnet.models.analysis import Analysis
 from iarnet.models.app import Revision
 from iarnet.models.source import SourceSnapshot
+from iarnet.store.apps import read_app
 from iarnet.store.base import Clock
 from iarnet.store.database import Database
-from iarnet.store.statements import insert_if_absent, select_rows, upsert_row
-from iarnet.store.tables import analyses, revisions, sources
+from iarnet.store.statements import delete_rows, insert_if_absent, select_rows, upsert_row
+from iarnet.store.tables import analyses, edit_branches, revisions, sources
 
-_SOURCES = select(sources.c.source).order_by(sources.c.fetched_at.desc())
+# Edits come last, so that one runs only when it is named, or when an adopter knows no other commit.
+_SOURCES = select(sources.c.source).order_by(sources.c.is_edit, sources.c.fetched_at.desc())
+_EDIT_HEADS = select(edit_branches.c.head)
 _NEWEST_SOURCE = _SOURCES.limit(1)
 _ANALYSES = select(analyses.c.analysis)
 _REVISIONS = select(revisions.c.revision)
@@ -31,15 +34,36 @@ class SqlRevisionRepository:
 
     async def save_source(self, source: SourceSnapshot) -> None:
         """Upsert a snapshot by app and commit."""
-        key = {"app": source.app, "commit": source.commit}
-        values = {"source": source, "fetched_at": source.fetched_at}
-        await self._database.write(lambda connection: upsert_row(connection, sources, key, values))
+        await self._database.write(lambda connection: _save_source(connection, source))
 
     async def get_source(self, app: str, commit: str = "") -> SourceSnapshot | None:
         """Read the snapshot of a commit, or the most recently fetched one."""
         return await self._database.read(
             lambda c: select_rows(c, _NEWEST_SOURCE, app=app, commit=commit or None).scalar()
         )
+
+    async def get_edit_head(self, app: str) -> SourceSnapshot | None:
+        """Read the snapshot that the branch of edits points to."""
+        head = await self._database.read(lambda c: select_rows(c, _EDIT_HEADS, app=app).scalar())
+        return await self.get_source(app, head) if head else None
+
+    async def append_edit(self, source: SourceSnapshot, parent: str) -> None:
+        """Create the branch, or move it if it is at `parent`, in one transaction with the snapshot."""
+
+        def work(connection: Connection) -> None:
+            read_app(connection, source.app)
+            delete_rows(connection, edit_branches, app=source.app, head=parent)
+            insert_if_absent(connection, edit_branches, {"app": source.app, "head": source.commit})
+            if select_rows(connection, _EDIT_HEADS, app=source.app).scalar() != source.commit:
+                raise _branch_moved_error(source.app, parent)
+            _save_source(connection, source)
+
+        await self._database.write(work)
+
+    async def discard_edits(self, app: str, head: str) -> None:
+        """Delete the branch if it is at `head`."""
+        if not await self._database.write(lambda c: delete_rows(c, edit_branches, app=app, head=head)):
+            raise _branch_moved_error(app, head)
 
     async def find_source_by_tree(self, app: str, tree: str) -> SourceSnapshot | None:
         """Scan an app's snapshots, newest first, for a Git tree."""
@@ -88,6 +112,19 @@ class SqlRevisionRepository:
 def format_analysis_key(tree: str, variables_digest: str) -> str:
     """Return the stored key of an analysis. The digest is first, because a tree can end in any directory name."""
     return f"{variables_digest}@{tree}" if variables_digest else tree
+
+
+def _save_source(connection: Connection, source: SourceSnapshot) -> None:
+    values = {"source": source, "fetched_at": source.fetched_at, "is_edit": source.edit is not None}
+    upsert_row(connection, sources, {"app": source.app, "commit": source.commit}, values)
+
+
+def _branch_moved_error(app: str, expected: str) -> Conflict:
+    return Conflict(
+        f"Commit {expected[:12]} is not the last edit of {app}.",
+        where=app,
+        hint=f"Review the edits with `iarnet code log {app}`, and start from the last one.",
+    )
 
 
 def _content(revision: Revision) -> dict[str, Any]:

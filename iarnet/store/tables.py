@@ -11,6 +11,7 @@ from sqlalchemy import (
     Table,
     Text,
     UniqueConstraint,
+    false,
     text,
 )
 
@@ -109,7 +110,10 @@ sources = Table(
     Column("commit", Text, primary_key=True),
     Column("source", JsonDocument(SourceSnapshot), nullable=False),
     Column("fetched_at", UtcDateTime, nullable=False),
+    Column("is_edit", Boolean, nullable=False, server_default=false()),
 )
+
+edit_branches = Table("edit_branches", metadata, _app_key(), Column("head", Text, nullable=False))
 
 analyses = Table(
     "analyses",

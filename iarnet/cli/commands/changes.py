@@ -118,7 +118,8 @@ def retry_app(
         bool | None,
         typer.Option(
             "--fetch/--no-fetch",
-            help="Fetch the latest commit first. This is the default unless overrides or variables are specified.",
+            help="Fetch the latest commit first. This is the default, unless overrides or variables are specified "
+            "or the deployment was of a saved edit.",
             show_default=False,
         ),
     ] = None,
@@ -131,8 +132,8 @@ def retry_app(
     """
     session = get_session(ctx)
     variables = parse_variable_options(session, env, env_files, secret_env_files, compose_files)
-    if fetch is None:
-        fetch = not (settings or secrets or variables)
+    if fetch is None and (settings or secrets or variables):
+        fetch = False
     body = {
         **parse_overrides(session, validate_app_name(app), settings, secrets),
         **variables,
@@ -140,7 +141,7 @@ def retry_app(
         "fetch": fetch,
         "orphan_volumes": orphan_volumes,
     }
-    if fetch:
+    if fetch is not False:
         warn_about_uncommitted_changes(session, app)
     run = session.client.post("apps", app, "retry", body=body)
     if not session.output.json:
