@@ -1068,6 +1068,26 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/v1/node/events/recent": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List node events, newest first
+         * @description Return the newest events about peers and this node's membership.
+         */
+        get: operations["listRecentNodeEvents"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/v1/apps/{app}/logs": {
         parameters: {
             query?: never;
@@ -1499,6 +1519,26 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/v1/connection-tests": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Test a provider before adding it
+         * @description Connect to a provider without registering it, and return the result of each check. Nothing is stored.
+         */
+        post: operations["testConnection"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/v1/providers/{provider_id}": {
         parameters: {
             query?: never;
@@ -1520,6 +1560,30 @@ export interface paths {
         delete: operations["removeProvider"];
         options?: never;
         head?: never;
+        /**
+         * Edit a provider
+         * @description Change a registered provider's name, description, location, labels or credentials, without restarting it.
+         */
+        patch: operations["editProvider"];
+        trace?: never;
+    };
+    "/api/v1/providers/{provider_id}/refresh": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Refresh a provider
+         * @description Check and measure a provider now. If this node does not monitor it, return its last reported state.
+         */
+        post: operations["refreshProvider"];
+        delete?: never;
+        options?: never;
+        head?: never;
         patch?: never;
         trace?: never;
     };
@@ -1537,6 +1601,26 @@ export interface paths {
          * @description Check a provider now and return its latency and missing permissions, or why it is unreachable.
          */
         post: operations["testProvider"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/workloads": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List what runs where
+         * @description Return the number of instances of each component on each provider, or on one `provider`.
+         */
+        get: operations["listWorkloads"];
+        put?: never;
+        post?: never;
         delete?: never;
         options?: never;
         head?: never;
@@ -1688,6 +1772,30 @@ export interface paths {
          * @description Replay a run's history against the current code and report any difference.
          */
         post: operations["replayRun"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/resources": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List resources
+         * @description Return all providers with their status, capacity and description.
+         */
+        get: operations["listResources"];
+        put?: never;
+        /**
+         * Add a resource
+         * @description Test the connection, and then register the provider. If the test fails, nothing is stored.
+         */
+        post: operations["addResource"];
         delete?: never;
         options?: never;
         head?: never;
@@ -4142,6 +4250,146 @@ export interface components {
              */
             instances: components["schemas"]["Instance"][];
             traffic: components["schemas"]["RecentTraffic"] | null;
+        };
+        /**
+         * ComputeResource
+         * @description A provider in the documented `Resource` shape. CPU is in cores, and memory and storage are in GiB.
+         *
+         *     Attributes:
+         *         url: Empty unless the provider was registered with one.
+         *         token: A mask if the provider has credentials, and otherwise empty.
+         *         status: `disconnected` if it stopped responding; `error` if it never responded, or cannot be used.
+         *         gpu: Null if it has none.
+         *         tags: Its labels, as `key=value`.
+         *         problem: Why it is not `connected`; `hint` is the next step.
+         *         unmeasured: The amounts that the provider cannot measure. They are zero.
+         *         node: The node that is connected to it.
+         *         node_id: The ID of the peer that owns it, or empty.
+         *         is_registered: Whether a user added it, so that it can be edited and removed.
+         *         credentials: The keys of the credentials that can be replaced.
+         */
+        ComputeResource: {
+            /**
+             * Id
+             * @example rack-2
+             */
+            id: string;
+            /** Name */
+            name: string;
+            /**
+             * Type
+             * @enum {string}
+             */
+            type: "docker" | "kubernetes" | "process" | "vm" | "peer" | "memory";
+            /** Url */
+            url: string;
+            /** Token */
+            token: string;
+            /**
+             * Status
+             * @enum {string}
+             */
+            status: "connected" | "disconnected" | "error";
+            cpu: components["schemas"]["ResourceAmount"];
+            memory: components["schemas"]["ResourceAmount"];
+            storage: components["schemas"]["ResourceAmount"];
+            gpu: components["schemas"]["ResourceAmount"] | null;
+            /** Description */
+            description: string;
+            /** Tags */
+            tags: string[];
+            /** Location */
+            location: string;
+            /**
+             * Lastupdated
+             * Format: date-time
+             * @example 2026-12-24T18:00:00Z
+             */
+            lastUpdated: string;
+            /**
+             * Createdat
+             * Format: date-time
+             * @example 2026-12-24T18:00:00Z
+             */
+            createdAt: string;
+            /** Problem */
+            problem: string;
+            /** Hint */
+            hint: string;
+            /** Unmeasured */
+            unmeasured: ("cpu" | "memory" | "storage" | "gpu")[];
+            /**
+             * Origin
+             * @enum {string}
+             */
+            origin: "internal" | "external" | "discovered";
+            /** Node */
+            node: string;
+            /** Node Id */
+            node_id: string;
+            /** Version */
+            version: string;
+            /** Architecture */
+            architecture: string;
+            /** Is Registered */
+            is_registered: boolean;
+            /** Credentials */
+            credentials: string[];
+        };
+        /**
+         * ComputeResourceList
+         * @description All providers, sorted by ID.
+         */
+        ComputeResourceList: {
+            /** Resources */
+            resources: components["schemas"]["ComputeResource"][];
+        };
+        /**
+         * ConnectionCheck
+         * @description One step of a connection test. `code`, `where` and `hint` are those of the error, if the step failed.
+         */
+        ConnectionCheck: {
+            /**
+             * Name
+             * @enum {string}
+             */
+            name: "settings" | "connection" | "version" | "permissions" | "capacity";
+            /**
+             * Status
+             * @enum {string}
+             */
+            status: "passed" | "warning" | "failed" | "skipped";
+            /**
+             * Message
+             * @default
+             * @example 2 ms
+             */
+            message: string;
+            /**
+             * Code
+             * @default
+             */
+            code: string;
+            /**
+             * Where
+             * @default
+             */
+            where: string;
+            /**
+             * Hint
+             * @default
+             */
+            hint: string;
+        };
+        /**
+         * ConnectionTest
+         * @description The steps of a connection test, in order. It is `ok` if none failed.
+         */
+        ConnectionTest: {
+            /** Ok */
+            ok: boolean;
+            /** Checks */
+            checks: components["schemas"]["ConnectionCheck"][];
         };
         /**
          * ContainerFile
@@ -6916,6 +7164,32 @@ export interface components {
             fencing: "strong" | "node" | "none";
         };
         /**
+         * ProviderChanges
+         * @description Changes to a registered provider. An omitted field is kept; `labels` replaces all labels.
+         *
+         *     `credentials` replaces credentials that the provider already has, such as `token` or `ssh_key`. They are tested
+         *     first, and never returned.
+         */
+        ProviderChanges: {
+            /** Name */
+            name?: string | null;
+            /** Description */
+            description?: string | null;
+            /** Location */
+            location?: string | null;
+            /** Labels */
+            labels?: {
+                [key: string]: string;
+            } | null;
+            /**
+             * Credentials
+             * @default {}
+             */
+            credentials?: {
+                [key: string]: string;
+            };
+        };
+        /**
          * ProviderDriftReport
          * @description The drift found on one provider. `problem` is set if the provider could not be inspected.
          */
@@ -7135,6 +7409,16 @@ export interface components {
              * @example ssh://me@rack-2
              */
             url: string;
+            /**
+             * Description
+             * @default
+             */
+            description: string;
+            /**
+             * Location
+             * @default
+             */
+            location: string;
             /**
              * Origin
              * @default external
@@ -7430,6 +7714,81 @@ export interface components {
              * @default
              */
             difference: string;
+        };
+        /**
+         * ResourceAmount
+         * @description An amount in cores, GiB or devices. `used` includes workloads that IARNet does not manage.
+         */
+        ResourceAmount: {
+            /**
+             * Total
+             * @example 32
+             */
+            total: number;
+            /** Used */
+            used: number;
+            /** Available */
+            available: number;
+        };
+        /**
+         * ResourceForm
+         * @description A Docker engine or a Kubernetes cluster to register. The type `vm` is refused, because it does not exist yet.
+         *
+         *     `token` is the credential for `url`: a cluster's bearer token, the private key for `ssh://`, or the client key for
+         *     `tcp://`. `config` holds the other options of a provider, such as `ca_cert`. `id` defaults to one derived from
+         *     `name`.
+         */
+        ResourceForm: {
+            /**
+             * Name
+             * @example Rack 2
+             */
+            name: string;
+            /**
+             * Type
+             * @enum {string}
+             */
+            type: "kubernetes" | "docker" | "vm";
+            /**
+             * Url
+             * @default
+             * @example https://k8s.example.com:6443
+             */
+            url?: string;
+            /**
+             * Token
+             * @default
+             */
+            token?: string;
+            /**
+             * Description
+             * @default
+             */
+            description?: string;
+            /**
+             * Location
+             * @default
+             */
+            location?: string;
+            /** Id */
+            id?: string | null;
+            /**
+             * Labels
+             * @default {}
+             * @example {
+             *       "disk": "ssd"
+             *     }
+             */
+            labels?: {
+                [key: string]: string;
+            };
+            /**
+             * Config
+             * @default {}
+             */
+            config?: {
+                [key: string]: string;
+            };
         };
         /**
          * Resources
@@ -8414,6 +8773,33 @@ export interface components {
             size_bytes: number | null;
         };
         /**
+         * Workload
+         * @description The instances of one component on one provider. Completed jobs are not counted.
+         */
+        Workload: {
+            /**
+             * Provider Id
+             * @example local-docker
+             */
+            provider_id: string;
+            /** App */
+            app: string;
+            /** Component */
+            component: string;
+            /** Instances */
+            instances: number;
+            /** Running */
+            running: number;
+        };
+        /**
+         * WorkloadList
+         * @description What runs where, sorted by provider, application and component.
+         */
+        WorkloadList: {
+            /** Workloads */
+            workloads: components["schemas"]["Workload"][];
+        };
+        /**
          * NodeHealth
          * @description Status of the node and of each dependency.
          */
@@ -8578,6 +8964,16 @@ export interface components {
              * @example ssh://me@rack-2
              */
             url?: string;
+            /**
+             * Description
+             * @default
+             */
+            description?: string;
+            /**
+             * Location
+             * @default
+             */
+            location?: string;
             /**
              * Origin
              * @default external
@@ -10661,6 +11057,38 @@ export interface operations {
             };
         };
     };
+    listRecentNodeEvents: {
+        parameters: {
+            query?: {
+                /** @description Return only events with a lower ID. */
+                before?: number;
+                limit?: number;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["EventPage"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
     getLogs: {
         parameters: {
             query?: {
@@ -11578,6 +12006,38 @@ export interface operations {
             };
         };
     };
+    testConnection: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["ProviderRegistrationInput"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ConnectionTest"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
     getProvider: {
         parameters: {
             query?: never;
@@ -11636,6 +12096,70 @@ export interface operations {
             };
         };
     };
+    editProvider: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                provider_id: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["ProviderChanges"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ComputeResource"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    refreshProvider: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                provider_id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ComputeResource"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
     testProvider: {
         parameters: {
             query?: never;
@@ -11654,6 +12178,36 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["ProviderHealth"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    listWorkloads: {
+        parameters: {
+            query?: {
+                provider?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["WorkloadList"];
                 };
             };
             default: {
@@ -11932,6 +12486,66 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["ReplayReport"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    listResources: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ComputeResourceList"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    addResource: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["ResourceForm"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            201: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ComputeResource"];
                 };
             };
             default: {

@@ -1,5 +1,78 @@
-import { Outlet } from "react-router";
+import { useQuery } from "@tanstack/react-query";
+import { ChevronLeft } from "lucide-react";
+import { useEffect, useRef } from "react";
+import { Link, Outlet, useLocation, useParams } from "react-router";
+import { toProblem } from "@/api/errors";
+import { ErrorState, LoadingState, NavTab, NavTabs, Page, PageHeader } from "@/components";
+import { AppHeader } from "./AppHeader";
+import { DeploymentBanner } from "./DeploymentBanner";
+import { useT } from "./locales";
+import { appQuery } from "./queries";
 
+const TABS = [
+  "deployments",
+  "logs",
+  "metrics",
+  "events",
+  "variables",
+  "domains",
+  "volumes",
+  "revisions",
+  "orchestration",
+  "code",
+  "terminal",
+] as const;
+
+/** Show an application's header and tabs. The tabs get the application from `useApp`. */
 export default function AppLayout() {
-  return <Outlet />;
+  const t = useT();
+  const { app: name = "" } = useParams();
+  const query = useQuery({
+    ...appQuery(name),
+    // The progress of a running deployment is in its workflow, so no stored change announces it.
+    refetchInterval: ({ state }) => (!state.error && state.data?.deployment?.status === "running" ? 1000 : false),
+  });
+  const app = query.error && toProblem(query.error).status === 404 ? undefined : query.data;
+  return (
+    <Page key={name}>
+      <Link to="/apps" className="-mb-3 -ml-1 inline-flex w-fit items-center gap-0.5 text-xs text-muted hover:text-fg">
+        <ChevronLeft className="size-3.5" />
+        {t("applications")}
+      </Link>
+      {app ? (
+        <>
+          <AppHeader app={app} />
+          <TabBar name={name} />
+          <DeploymentBanner app={app} />
+          <Outlet context={app} />
+        </>
+      ) : (
+        <>
+          <PageHeader title={name} />
+          {query.error ? <ErrorState error={query.error} onRetry={query.refetch} /> : <LoadingState className="p-0" />}
+        </>
+      )}
+    </Page>
+  );
+}
+
+function TabBar({ name }: { name: string }) {
+  const t = useT();
+  const bar = useRef<HTMLElement>(null);
+  const { pathname } = useLocation();
+  useEffect(() => {
+    if (pathname) bar.current?.querySelector("[aria-current]")?.scrollIntoView({ block: "nearest", inline: "center" });
+  }, [pathname]);
+  return (
+    <NavTabs ref={bar} label={t("sections")} className="-mt-2">
+      <NavTab end to={`/apps/${name}`}>
+        {t("tab.overview")}
+      </NavTab>
+      {TABS.map((tab) => (
+        <NavTab key={tab} to={`/apps/${name}/${tab}`}>
+          {t(`tab.${tab}`)}
+        </NavTab>
+      ))}
+    </NavTabs>
+  );
 }

@@ -1,0 +1,94 @@
+import { Ellipsis, GitBranch, Globe, Layers, Pencil, Play, Rocket, RotateCw, Square, Trash2 } from "lucide-react";
+import { useState } from "react";
+import { Button, DropdownMenu, ExternalLink, MenuItem, MenuSeparator, PageHeader, StatusBadge } from "@/components";
+import { formatCommit } from "@/lib/format";
+import { ActionDialog } from "./ActionDialog";
+import { DetailsDialog } from "./DetailsDialog";
+import { type Action, isActive, isChanging } from "./lifecycle";
+import { useT } from "./locales";
+import type { App } from "./queries";
+import { ScaleDialog } from "./ScaleDialog";
+
+const MAX_ADDRESSES = 3;
+
+/** Show an application's name, status, addresses and actions. */
+export function AppHeader({ app }: { app: App }) {
+  return (
+    <PageHeader
+      title={app.title || app.name}
+      badge={<StatusBadge status={app.status} />}
+      description={<Summary app={app} />}
+      actions={<Actions app={app} />}
+    />
+  );
+}
+
+function Summary({ app }: { app: App }) {
+  const t = useT();
+  return (
+    <div className="flex flex-wrap items-center gap-x-4 gap-y-1 text-[13px] [&>span>svg]:size-3.5 [&>span>svg]:shrink-0">
+      {app.title && app.title !== app.name && <code className="text-xs">{app.name}</code>}
+      <span className="inline-flex min-w-0 items-center gap-1.5">
+        <GitBranch />
+        <span className="max-w-48 truncate">{app.git.ref || t("defaultBranch")}</span>
+        {app.commit && <code className="text-xs">{formatCommit(app.commit)}</code>}
+      </span>
+      {Object.entries(app.addresses)
+        .slice(0, MAX_ADDRESSES)
+        .map(([component, url]) => (
+          <span key={component} title={component} className="inline-flex min-w-0 items-center gap-1.5">
+            <Globe />
+            <ExternalLink href={url} />
+          </span>
+        ))}
+    </div>
+  );
+}
+
+function Actions({ app }: { app: App }) {
+  const t = useT();
+  const [dialog, setDialog] = useState<Action | "scale" | "edit">();
+  const close = () => setDialog(undefined);
+  const busy = isChanging(app);
+  const active = isActive(app);
+  const scalable = app.components.filter(({ kind }) => kind !== "job");
+  const button = (action: Action, Icon: typeof Play) => (
+    <Button variant={action === "deploy" ? "primary" : "secondary"} disabled={busy} onClick={() => setDialog(action)}>
+      <Icon />
+      {t(`action.${action}.label`)}
+    </Button>
+  );
+  return (
+    <>
+      {active && button("restart", RotateCw)}
+      {active ? button("stop", Square) : app.revision > 0 && button("start", Play)}
+      {button("deploy", Rocket)}
+      <DropdownMenu
+        trigger={
+          <Button aria-label={t("moreActions")} className="w-8 px-0">
+            <Ellipsis />
+          </Button>
+        }
+      >
+        <MenuItem disabled={busy || !active || scalable.length === 0} onSelect={() => setDialog("scale")}>
+          <Layers />
+          {t("scale.label")}
+        </MenuItem>
+        <MenuItem onSelect={() => setDialog("edit")}>
+          <Pencil />
+          {t("edit.label")}
+        </MenuItem>
+        <MenuSeparator />
+        <MenuItem destructive disabled={busy} onSelect={() => setDialog("delete")}>
+          <Trash2 />
+          {t("action.delete.label")}
+        </MenuItem>
+      </DropdownMenu>
+      {dialog === "scale" && <ScaleDialog app={app.name} components={scalable} onClose={close} />}
+      {dialog === "edit" && <DetailsDialog app={app} onClose={close} />}
+      {dialog && dialog !== "scale" && dialog !== "edit" && (
+        <ActionDialog action={dialog} app={app.name} onClose={close} />
+      )}
+    </>
+  );
+}

@@ -1,0 +1,45 @@
+import type { CliArgument } from "@/lib/cli";
+import type { App } from "./queries";
+
+export type Action = "deploy" | "start" | "stop" | "restart" | "delete";
+
+/** Options of an action: `component` for restart, `fetch` for deploy, and `deleteData` for delete. */
+export interface ActionOptions {
+  component?: string;
+  fetch?: boolean;
+  deleteData?: boolean;
+}
+
+type AppState = Pick<App, "status" | "revision"> & { components: readonly { instances: readonly unknown[] }[] };
+
+/** Return whether a change is in progress, in which case the node refuses another. */
+export function isChanging(app: Pick<App, "status">): boolean {
+  return ["deploying", "stopping", "deleting"].includes(app.status);
+}
+
+/** Return whether an application has anything to stop or restart. */
+export function isActive(app: AppState): boolean {
+  return ["running", "degraded"].includes(app.status) || app.components.some(({ instances }) => instances.length > 0);
+}
+
+/** Return the action that runs an application: one that has run before starts at the same revision. */
+export function getRunAction(app: AppState): "start" | "deploy" {
+  return app.revision ? "start" : "deploy";
+}
+
+/** Return the arguments of the `iarnet` command that performs an action. */
+export function getCliArguments(action: Action, app: string, options: ActionOptions = {}): CliArgument[] {
+  if (action === "deploy") return [action, app, options.fetch === false && "--no-fetch"];
+  if (action === "delete") return [action, app, !!options.deleteData && "--delete-data"];
+  return [action, app, action === "restart" && options.component];
+}
+
+/** Return the route of a deployment's page. */
+export function getDeploymentPath(deployment: { app: string; id: string }): string {
+  return `/apps/${deployment.app}/deployments/${deployment.id}`;
+}
+
+/** Return the latest deployment if it failed, whether or not it was rolled back. */
+export function getFailedDeployment({ deployment }: Pick<App, "deployment">) {
+  return deployment && ["failed", "rolled-back"].includes(deployment.status) ? deployment : undefined;
+}
