@@ -52,10 +52,11 @@ from api.routes import (
     runs,
     secrets,
     traffic_routes,
+    usage,
     volumes,
     workflow_replay,
 )
-from api.routes.compat import application, deploy, nodes, resource, resource_form
+from api.routes.compat import application, deploy, nodes, resource, resource_form, status
 from api.runs.status import WorkflowRunMonitor
 from api.streaming.change_feed import ChangeFeed
 
@@ -81,6 +82,7 @@ TAGS = [
     {"name": "volumes", "description": "Volumes and the providers that hold them"},
     {"name": "communication", "description": "Gateway endpoints, routes and domains"},
     {"name": "providers", "description": "Providers that run instances"},
+    {"name": "usage", "description": "Current and past usage of applications and providers"},
     {"name": "network", "description": "Membership, join tokens, revocation and access lists"},
     {"name": "peers", "description": "Other nodes, their health and the topology"},
     {"name": "leases", "description": "Applications that other members run on this node"},
@@ -121,6 +123,7 @@ ROUTERS = (
     *(ca.router, providers.router, reconciliation.router, secrets.router, volumes.router, workflow_replay.router),
     resource_form.router,
     change_notices.router,
+    *(usage.router, status.router),
     peers.router,
     leases.router,
     adoptions.router,

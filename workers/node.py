@@ -49,6 +49,7 @@ from iarnet.gateway.refresh_loop import run_gateway_refresh_loop
 from iarnet.models.resources import ProviderLimits, Resources
 from iarnet.monitoring.provider_monitor import ProviderMonitor
 from iarnet.monitoring.registry import ProviderMonitorRegistry
+from iarnet.monitoring.usage_recorder import run_traffic_recorder
 from iarnet.network.base import PeerMethods
 from iarnet.network.calls import NodePeerCalls
 from iarnet.network.loopback import LoopbackCalls
@@ -293,6 +294,10 @@ async def _start_workers(
         await versioning.set_current_worker_version(client, build)
         stack.callback(asyncio.create_task(run_version_unpin_loop(client)).cancel)
     await stack.enter_async_context(run_in_background(adapters.mesh.run(), "gateway mesh"))
+    traffic = run_traffic_recorder(
+        _create_composite_gateway(settings, adapters), adapters.store, settings.node_name, utc_now
+    )
+    await stack.enter_async_context(run_in_background(traffic, "traffic history"))
     if settings.shares_store and settings.gateway.enabled:
         stack.callback(
             asyncio.create_task(run_gateway_refresh_loop(_create_composite_gateway(settings, adapters))).cancel

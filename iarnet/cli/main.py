@@ -35,6 +35,7 @@ from iarnet.cli.commands import (
     secrets,
     temporal,
     traffic,
+    usage,
     volumes,
 )
 from iarnet.cli.exit_codes import EXIT_INTERRUPTED, exit_code_for
@@ -50,7 +51,7 @@ _EPILOG = "Global options: --json, --server, --token, --config, --data-dir. See 
 HELP_SECTIONS = {
     "Deploy": ("deploy", "import", "branches", "analyze", "plan", "export", "retry", "rollback", "cancel", "code"),
     "Manage applications": ("start", "stop", "restart", "scale", "exec", "delete", "env", "secrets", "volumes"),
-    "Inspect": ("apps", "status", "logs", "events", "why", "replay"),
+    "Inspect": ("apps", "status", "usage", "logs", "events", "why", "replay"),
     "Traffic": ("domains", "routes", "endpoints", "ca"),
     "Node and providers": (
         "up",
@@ -191,6 +192,7 @@ def _build_app() -> typer.Typer:
         "scale": changes.scale_app,
         "delete": changes.delete_app,
         "status": apps.show_status,
+        "usage": usage.show_usage,
         "logs": logs.show_logs,
         "events": events.show_events,
         "why": apps.explain_placement,

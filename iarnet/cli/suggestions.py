@@ -5,6 +5,7 @@ _SYNONYMS = (
     ("status", "ps get describe info inspect show open url"),
     ("status APP --revisions", "releases revisions history"),
     ("status APP --deployments", "deployments history"),
+    ("usage", "top stats metrics"),
     ("deploy URL", "run launch create apply push install"),
     ("env set APP NAME=VALUE", "set variables"),
     ("exec APP COMPONENT COMMAND", "run shell ssh sh bash console attach"),

@@ -143,6 +143,15 @@ class Instance(Value):
         return self.exit_code in (137, 143) and not self.oom_killed
 
 
+class InstanceRecord(NamedTuple):
+    """An instance's last known state, what its spec asks for, and the number of its observed restarts."""
+
+    instance: Instance
+    kind: ComponentKind
+    resources: Resources
+    restarts: int
+
+
 class ProbeResult(Value):
     """Result of one health probe.
 

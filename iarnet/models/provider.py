@@ -208,11 +208,14 @@ class ProviderEvent(Value):
 
 
 class UsageSample(Value):
-    """Resource usage of an instance. `cpu_millis` is averaged since the previous sample; byte values are current."""
+    """Resource usage of an instance. `cpu_millis` is averaged since the previous sample.
+
+    The network counters are totals since its start, and null if the provider does not report them.
+    """
 
     instance: str
     time: Timestamp
     cpu_millis: int = 0
     memory_bytes: int = 0
-    network_rx_bytes: int = 0
-    network_tx_bytes: int = 0
+    network_rx_bytes: int | None = None
+    network_tx_bytes: int | None = None

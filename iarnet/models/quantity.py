@@ -57,6 +57,15 @@ def format_milli_units(millis: int) -> str:
     return f"{millis / 1000:.3f}".rstrip("0").rstrip(".")
 
 
+def format_uptime(seconds: float) -> str:
+    """Format a duration in its two largest units, rounded down: "45s", "5m3s", "2h0m", "3d4h"."""
+    whole = int(seconds)
+    for unit, size, smaller_unit, smaller_size in (("d", 86_400, "h", 3600), ("h", 3600, "m", 60), ("m", 60, "s", 1)):
+        if whole >= size:
+            return f"{whole // size}{unit}{whole % size // smaller_size}{smaller_unit}"
+    return f"{whole}s"
+
+
 def _scale(amount: float, factor: int) -> int:
     # Check the 64-bit bound before multiplying, so that a 400-digit number raises ValueError, not OverflowError.
     if amount > _MAX_INT64 // factor:

@@ -9,6 +9,7 @@ from iarnet.models.base import Value
 
 MIB = 1024**2
 GIB = 1024**3
+_CPU_BURST_MILLIS = 1000
 
 ResourceKind = Literal["cpu_millis", "memory_bytes", "storage_bytes", "gpu_millis"]
 
@@ -20,6 +21,11 @@ class Resources(Value):
     memory_bytes: int = Field(default=0, ge=0, examples=[536870912])
     storage_bytes: int = Field(default=0, ge=0)
     gpu_millis: int = Field(default=0, ge=0)
+
+    @property
+    def cpu_limit_millis(self) -> int:
+        """The most CPU that an instance with these resources may use: it can burst to a whole core."""
+        return max(_CPU_BURST_MILLIS, self.cpu_millis)
 
     def __add__(self, other: "Resources") -> "Resources":
         return Resources(**{k: getattr(self, k) + getattr(other, k) for k in Resources.model_fields})

@@ -19,6 +19,7 @@ from iarnet.models.provider import ProviderEvent, ProviderEventKind, ProviderHea
 from iarnet.models.resources import Capacity, ProviderLimits, Resources
 from iarnet.monitoring.liveness import LivenessProber
 from iarnet.monitoring.platform_restarts import PlatformRestartReporter
+from iarnet.monitoring.usage_recorder import ProviderUsageRecorder
 from iarnet.placement.capacity import limit_capacity
 from iarnet.providers.base import Provider
 from iarnet.store.base import Clock, Store
@@ -68,6 +69,8 @@ class ProviderMonitor:
         self._gateway = gateway
         self._prober = LivenessProber(provider, store, gateway, clock)
         self._restarts = PlatformRestartReporter(provider, store, gateway, clock)
+        self._usage_recorder = ProviderUsageRecorder(store, clock)
+        self._measure_interval_s = _CHECK_INTERVAL_S
         self._is_self_healing = provider.info.capabilities.self_healing
         # Cursors keep increasing across process restarts, so that a workflow can tell new batches from old ones.
         self._cursor = time.time_ns() // 1_000_000
@@ -278,6 +281,8 @@ class ProviderMonitor:
             self._managed_usage += await self._measure_borrowed(self.provider.info.id)
         self._capacity = limit_capacity(measured, self._managed_usage, self._limits, self._system_reserve)
         self._measure_at = time.monotonic() + _MEASURE_INTERVAL_PER_INSTANCE_S * len(usage)
+        await self._usage_recorder.record(self.provider.info, measured, usage, interval_s=self._measure_interval_s)
+        self._measure_interval_s = _CHECK_INTERVAL_S + _MEASURE_INTERVAL_PER_INSTANCE_S * len(usage)
 
     async def _wait_until_reachable(self) -> None:
         """Wait until the provider is reachable. Report it as unreachable only after a grace period."""

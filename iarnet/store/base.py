@@ -18,7 +18,7 @@ from iarnet.models.change_notice import ChangeBatch
 from iarnet.models.control import AppState, ControlEntry
 from iarnet.models.deployment import Deployment, DeploymentFailure, DeploymentProgress, DeploymentStatus
 from iarnet.models.domains import AcmeChallenge, Certificate, Domain
-from iarnet.models.instance import Instance, InstanceSpec
+from iarnet.models.instance import Instance, InstanceRecord, InstanceSpec
 from iarnet.models.lease import HostPort, Lease
 from iarnet.models.network import Peer
 from iarnet.models.peer_feed import DiscoveredProvider, PeerChangeBatch, PeerTableSize
@@ -28,6 +28,7 @@ from iarnet.models.resources import Resources
 from iarnet.models.sharing import PeerLease, Scope
 from iarnet.models.source import GitSource, SourceSnapshot
 from iarnet.models.traffic import Endpoint, EndpointState, Route, Service
+from iarnet.models.usage import UsagePoint, UsageReport
 from iarnet.models.volume import VolumeRecord
 from iarnet.models.workflow_io import ChangeRequest
 
@@ -227,6 +228,10 @@ class EventRepository(Protocol):
         """Append an event and return it with its ID, which exceeds every ID that a reader may have seen."""
         ...
 
+    async def list_latest(self, per_app: int) -> dict[str, list[AppEvent]]:
+        """Return up to `per_app` of the latest events of each existing app, oldest first."""
+        ...
+
     async def list(self, app: str | None = None, after: int = 0, limit: int = 200) -> list[AppEvent]:
         """Return the events with an ID greater than `after`, oldest first. An empty `app` selects node events."""
         ...
@@ -280,6 +285,10 @@ class InstanceRepository(Protocol):
         """
         ...
 
+    async def list_records(self, app: str | None = None) -> list[InstanceRecord]:
+        """Return the last known states with their restart counts. `record` counts each later start as a restart."""
+        ...
+
     async def list(
         self, app: str | None = None, provider_id: str | None = None, names: Collection[str] | None = None
     ) -> list[Instance]:
@@ -291,6 +300,29 @@ class InstanceRepository(Protocol):
 
         `provider_id` restricts this to one provider; during a migration, the same name exists on two.
         """
+        ...
+
+
+class UsageRepository(Protocol):
+    """Storage of each source's latest usage report, and of mean usage in the steps of `RETENTION_S`."""
+
+    async def record(self, report: UsageReport) -> None:
+        """Store a report, add it to the steps that it overlaps, and delete what has expired at its time.
+
+        Unlike other methods, this takes several transactions and ignores deleted apps.
+        """
+        ...
+
+    async def list_reports(self) -> list[UsageReport]:
+        """Return the latest report of each source, which may be up to a day old."""
+        ...
+
+    async def list_app_history(self, app: str, step_s: int, since_s: int) -> list[UsagePoint]:
+        """Return an app's points from the Unix time `since_s`, oldest first. Each node reports its own traffic."""
+        ...
+
+    async def list_provider_history(self, provider_id: str, step_s: int, since_s: int) -> list[UsagePoint]:
+        """Return a provider's points from the Unix time `since_s`, oldest first."""
         ...
 
 
@@ -699,6 +731,10 @@ class Store(Protocol):
     @property
     def instances(self) -> InstanceRepository:
         """Instance specs and states."""
+
+    @property
+    def usage(self) -> UsageRepository:
+        """Current and past usage."""
 
     @property
     def volumes(self) -> VolumeRepository:

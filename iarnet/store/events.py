@@ -10,7 +10,7 @@ from iarnet.models.app import AppEvent
 from iarnet.store.base import Clock
 from iarnet.store.database import Database
 from iarnet.store.statements import select_rows, upsert_row
-from iarnet.store.tables import build_logs, events
+from iarnet.store.tables import apps, build_logs, events
 
 BUILD_LOG_LINES = 2000
 MAX_PEER_EVENTS = 10_000
@@ -22,6 +22,16 @@ _EVENTS_AFTER = (
     .where(events.c.id > bindparam("after"))
     .order_by(events.c.id)
     .limit(bindparam("limit"))
+)
+_RANKED = (
+    select(events.c.id, func.row_number().over(partition_by=events.c.app, order_by=events.c.id.desc()).label("rank"))
+    .where(events.c.app.in_(select(apps.c.name)))
+    .subquery()
+)
+_LATEST = (
+    select(events.c.id, events.c.actor, events.c.event)
+    .where(events.c.id.in_(select(_RANKED.c.id).where(_RANKED.c.rank <= bindparam("per_app"))))
+    .order_by(events.c.id)
 )
 # Quotes within a JSON string are escaped, so a peer's text cannot match.
 _IS_PEER_EVENT = (events.c.app == "") & type_coerce(events.c.event, Text).contains('"kind":"peer.')
@@ -48,6 +58,17 @@ class SqlEventRepository:
         """Insert an event. IDs become visible in increasing order."""
         (number,) = await self._database.write(lambda connection: insert_events(connection, [event]))
         return event.model_copy(update={"id": number})
+
+    async def list_latest(self, per_app: int) -> dict[str, list[AppEvent]]:
+        """Read the latest events of all apps in one query."""
+
+        def work(connection: Connection) -> dict[str, list[AppEvent]]:
+            latest: dict[str, list[AppEvent]] = {}
+            for event in map(_row_to_event, connection.execute(_LATEST, {"per_app": per_app})):
+                latest.setdefault(event.app, []).append(event)
+            return latest
+
+        return await self._database.read(work)
 
     async def list(self, app: str | None = None, after: int = 0, limit: int = 200) -> list[AppEvent]:
         """Read up to `limit` events after the ID `after`."""

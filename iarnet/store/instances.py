@@ -7,7 +7,7 @@ from typing import Any
 from sqlalchemy import Connection, Row, bindparam, select, update
 
 from iarnet.errors import SpecMismatch
-from iarnet.models.instance import Instance, InstanceSpec
+from iarnet.models.instance import Instance, InstanceRecord, InstanceSpec
 from iarnet.models.volume import VolumeRecord
 from iarnet.store.apps import app_not_found_error, read_app, stale_epoch_error
 from iarnet.store.base import MAX_CLOCK_SKEW, Clock
@@ -26,7 +26,7 @@ _EPOCH = select(apps.c.epoch).with_for_update(read=True)
 _SAME_APP = instances.c.app == on_conflict_excluded_columns(instances).app
 _HOLDER = select(instances.c.app)
 
-_STORED_FOR_UPDATE = select(instances.c.instance, instances.c.spec).with_for_update()
+_STORED_FOR_UPDATE = select(instances).with_for_update()
 _RECORD = update(instances).where(
     instances.c.name == bindparam("instance_name"), instances.c.provider_id == bindparam("provider")
 )
@@ -70,10 +70,23 @@ class SqlInstanceRepository:
                 connection, _STORED_FOR_UPDATE, name=instance.name, provider_id=instance.provider_id
             ).one_or_none()
             if row and _should_record(instance, row, self._clock()):
-                connection.execute(_RECORD, parameters)
+                connection.execute(_RECORD, parameters | _count_restarts(instance, row))
                 record_volumes(connection, _list_volumes(instance, row.spec))
 
         await self._database.write(work)
+
+    async def list_records(self, app: str | None = None) -> list[InstanceRecord]:
+        """Read the instances with their restart counts and the relevant parts of their specs."""
+
+        def work(connection: Connection) -> list[InstanceRecord]:
+            return [
+                InstanceRecord(
+                    row.instance or _pending_instance(row), row.spec.kind, row.spec.resources, row.restarts
+                )
+                for row in select_rows(connection, _ALL, app=app)
+            ]
+
+        return await self._database.read(work)
 
     async def list(
         self, app: str | None = None, provider_id: str | None = None, names: Collection[str] | None = None
@@ -122,6 +135,13 @@ def _should_record(new: Instance, row: Row[Any], now: datetime) -> bool:
         return True
     cleared = new.state in ("lost", "removed") and spec.is_completed_by(row.instance)
     return new != row.instance and not cleared and not _is_outdated(new, row.instance, now)
+
+
+def _count_restarts(new: Instance, row: Row[Any]) -> dict[str, Any]:
+    """Return the restart columns after a new state. Each later start time is a restart."""
+    last = row.last_started_at or (row.instance.started_at if row.instance else None)
+    has_restarted = last is not None and new.started_at is not None and new.started_at > last
+    return {"restarts": row.restarts + has_restarted, "last_started_at": new.started_at or last}
 
 
 def _list_volumes(instance: Instance, spec: InstanceSpec) -> list[VolumeRecord]:

@@ -18,7 +18,7 @@ from iarnet.store.statements import (
     select_rows,
     upsert_row,
 )
-from iarnet.store.tables import provider_states, registrations
+from iarnet.store.tables import provider_states, provider_usage, registrations, usage_reports
 
 _REGISTRATIONS = select(registrations.c.registration).order_by(registrations.c.id)
 _STATES = select(provider_states.c.state).order_by(provider_states.c.id)
@@ -68,11 +68,13 @@ class SqlProviderRepository:
         return await self._database.read(lambda connection: [*select_rows(connection, _REGISTRATIONS).scalars()])
 
     async def unregister(self, provider_id: str) -> None:
-        """Delete the registration and the state in one transaction."""
+        """Delete the registration, the state and the usage in one transaction."""
 
         def work(connection: Connection) -> None:
             for table in (registrations, provider_states):
                 delete_rows(connection, table, id=provider_id)
+            delete_rows(connection, usage_reports, kind="provider", source=provider_id)
+            delete_rows(connection, provider_usage, provider_id=provider_id)
 
         await self._database.write(work)
 

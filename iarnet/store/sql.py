@@ -21,6 +21,7 @@ from iarnet.store.providers import SqlProviderRepository
 from iarnet.store.revisions import SqlRevisionRepository
 from iarnet.store.secrets import SqlSecretRepository
 from iarnet.store.traffic import SqlTrafficRepository
+from iarnet.store.usage import SqlUsageRepository
 from iarnet.store.volumes import SqlVolumeRepository
 
 
@@ -35,6 +36,7 @@ class SqlStore:
         self.revisions = SqlRevisionRepository(database, clock)
         self.events = SqlEventRepository(database, clock)
         self.instances = SqlInstanceRepository(database, clock)
+        self.usage = SqlUsageRepository(database)
         self.volumes = SqlVolumeRepository(database)
         self.providers = SqlProviderRepository(database, clock)
         self.peers = SqlPeerRepository(database, clock)

@@ -1,10 +1,14 @@
 """The database schema. Each change needs a migration in `migrations/versions`; a contract test compares the two."""
 
+from typing import Any
+
 from sqlalchemy import (
     BigInteger,
     Boolean,
     Column,
+    Double,
     ForeignKey,
+    Index,
     Integer,
     LargeBinary,
     MetaData,
@@ -29,6 +33,7 @@ from iarnet.models.provider import ProviderRegistration, ProviderState
 from iarnet.models.sharing import PeerLease
 from iarnet.models.source import GitSource, SourceSnapshot
 from iarnet.models.traffic import Endpoint, Route, Service
+from iarnet.models.usage import METRICS, UsageReport
 from iarnet.models.workflow_io import ChangeRequest
 from iarnet.store.columns import JsonDocument, UtcDateTime
 
@@ -49,6 +54,20 @@ def _app_key() -> Column[str]:
 
 def _host_key() -> Column[str]:
     return Column("host", Text, ForeignKey("domains.host", ondelete="CASCADE"), primary_key=True)
+
+
+def _usage_history(name: str, subject: Column[str], *series: Column[Any]) -> Table:
+    """Return a table with a row for each step of each series; a metric's mean is its sum divided by its weight."""
+    return Table(
+        name,
+        metadata,
+        subject,
+        Column("step_s", Integer, primary_key=True, autoincrement=False),
+        Column("start_s", BigInteger, primary_key=True, autoincrement=False),
+        *series,
+        *(Column(f"{metric}_{part}", Double, nullable=False) for metric in METRICS for part in ("sum", "weight")),
+        Index(f"ix_{name}_step_s_start_s", "step_s", "start_s"),
+    )
 
 
 apps = Table(
@@ -152,6 +171,31 @@ instances = Table(
     Column("spec", JsonDocument(InstanceSpec), nullable=False),
     Column("instance", JsonDocument(Instance)),
     Column("intended_at", UtcDateTime, nullable=False),
+    Column("restarts", Integer, nullable=False, server_default=text("0")),
+    # Kept apart from `instance`, which has no start time while it waits for a restart.
+    Column("last_started_at", UtcDateTime),
+)
+
+usage_reports = Table(
+    "usage_reports",
+    metadata,
+    Column("kind", Text, primary_key=True),
+    Column("source", Text, primary_key=True),
+    Column("time", UtcDateTime, nullable=False),
+    Column("report", JsonDocument(UsageReport), nullable=False),
+)
+
+# A replica's resources have an empty `gateway`. A component's traffic has the replica -1, and a row for each node.
+app_usage = _usage_history(
+    "app_usage",
+    _app_key(),
+    Column("component", Text, primary_key=True),
+    Column("replica", Integer, primary_key=True, autoincrement=False),
+    Column("gateway", Text, primary_key=True),
+)
+
+provider_usage = _usage_history(
+    "provider_usage", Column("provider_id", Text, primary_key=True), Column("series", Text, primary_key=True)
 )
 
 # No foreign key: volumes outlive their app unless its data is deleted.

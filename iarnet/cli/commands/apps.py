@@ -19,6 +19,7 @@ from iarnet.cli.arguments import (
     SubdirOption,
     to_repository_url,
 )
+from iarnet.cli.commands.usage import format_instance_uptime
 from iarnet.cli.output import colorize_status, prefix_with_component_name, replace_control_characters
 from iarnet.cli.overrides import parse_overrides
 from iarnet.cli.progress import follow_run, format_commit
@@ -146,8 +147,9 @@ def show_status(
         return _print_deployments(session, app)
     found = session.client.get("apps", app)
     domains = session.client.get("communication", "domains", app=app)["domains"]
+    usage = session.client.get("apps", app, "usage")
     if session.output.json:
-        return session.output.print_json(found | {"domains": domains})
+        return session.output.print_json(found | {"domains": domains, "usage": usage})
     change = _format_last_deployment(found)
     session.output.out.print(
         Text.assemble(
@@ -166,6 +168,7 @@ def show_status(
             c["kind"],
             colorize_status(c["phase"] if c["state"] == "changing" else c["state"]),
             _format_replicas(c),
+            *_format_lifetime([i for i in usage["instances"] if i["component"] == c["name"]]),
             ", ".join(dict.fromkeys(instance["provider_id"] for instance in c["instances"])),
             ", ".join(format_published_address(url, c["on_all_interfaces"]) for url in c["addresses"]),
             *(format_traffic(c) if show_traffic else ()),
@@ -179,6 +182,8 @@ def show_status(
             "kind",
             "state",
             "replicas",
+            "uptime",
+            "restarts",
             "provider",
             "address",
             *(TRAFFIC_COLUMNS if show_traffic else ()),
@@ -351,6 +356,11 @@ def _log_command(app: str, failure: dict[str, Any]) -> str:
 def _format_replicas(component: dict[str, Any]) -> str:
     running = sum(i["state"] == "running" for i in component["instances"])
     return f"{running}/{component['replicas']}"
+
+
+def _format_lifetime(instances: list[dict[str, Any]]) -> tuple[str, str]:
+    """Format the shortest uptime and the total restarts of a component's instances."""
+    return format_instance_uptime(instances), str(sum(i["restarts"] for i in instances)) if instances else ""
 
 
 def has_recent_traffic(item: dict[str, Any]) -> bool:

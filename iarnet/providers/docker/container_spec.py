@@ -28,7 +28,6 @@ IMAGE_LABEL = "iarnet.image"
 INTERNAL_DIRECTORY = "/.iarnet"
 """The directory in a container below which volumes are mounted that the program does not use."""
 
-_BURST_MILLIS = 1000
 _LOG_CONFIG = {"Type": "json-file", "Config": {"max-size": "10m", "max-file": "3"}}
 _EXIT_CODES = {126: "command is not executable", 127: "command not found in the image"}
 _MIN_HEALTH_INTERVAL_NS = 1_000_000_000
@@ -180,7 +179,7 @@ def _host_config(
         # The request is the container's share under contention; on an idle host it may burst to a full core. With a
         # hard limit at the default quarter core, a database took 4.5 s to start instead of 1.8 s.
         "CpuShares": max(2, spec.resources.cpu_millis * 1024 // 1000),
-        "NanoCpus": max(_BURST_MILLIS, spec.resources.cpu_millis) * 1_000_000,
+        "NanoCpus": spec.resources.cpu_limit_millis * 1_000_000,
         "DeviceRequests": _gpu_requests(spec.resources.gpu_millis),
         "RestartPolicy": {"Name": "no"},
         "LogConfig": _LOG_CONFIG,

@@ -71,8 +71,8 @@ def to_usage_sample(summary: dict[str, Any], stats: dict[str, Any], cpu_millis: 
         time=datetime.fromisoformat(stats["read"]),
         cpu_millis=cpu_millis,
         memory_bytes=used_memory_bytes(stats),
-        network_rx_bytes=sum(n["rx_bytes"] for n in networks.values()),
-        network_tx_bytes=sum(n["tx_bytes"] for n in networks.values()),
+        network_rx_bytes=sum(n["rx_bytes"] for n in networks.values()) if networks else None,
+        network_tx_bytes=sum(n["tx_bytes"] for n in networks.values()) if networks else None,
     )
 
 

@@ -26,7 +26,6 @@ COPY_UNSUPPORTED_STATUS = 127
 """The exit code of the init container if the image lacks a program that copying its files requires."""
 
 _HOST_TOPOLOGY = "kubernetes.io/hostname"
-_BURST_MILLIS = 1000
 # IARNet reports a slow start before the kubelet restarts the container for it.
 _STARTUP_MARGIN_S = 30
 # An instance without a health check is ready after running this long. A misconfigured one usually exits sooner.
@@ -175,7 +174,7 @@ def _build_resources(spec: InstanceSpec, gpu_resource: str) -> Object:
     # As on Docker, the request is the share under contention, and an instance may burst to a full core.
     return {
         "requests": {"cpu": f"{resources.cpu_millis}m", **both},
-        "limits": {"cpu": f"{max(_BURST_MILLIS, resources.cpu_millis)}m", **both},
+        "limits": {"cpu": f"{resources.cpu_limit_millis}m", **both},
     }
 
 

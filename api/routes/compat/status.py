@@ -1,0 +1,28 @@
+"""The compatibility route that reports the status and usage of all applications."""
+
+from typing import Annotated
+
+from fastapi import APIRouter, Query
+
+from api.deps import ContextDep
+from api.errors import error_responses
+from api.permissions import require
+from api.views.app_status import ApplicationStatus, load_app_statuses
+
+router = APIRouter(tags=["compat"])
+
+
+@router.get(
+    "/api/status",
+    operation_id="compatApplicationStatuses",
+    summary="List the status of all applications",
+    response_model_exclude_none=True,
+    responses=error_responses(),
+    dependencies=[require("app.read", "app")],
+)
+async def list_app_statuses(
+    context: ContextDep,
+    logs: Annotated[int, Query(ge=0, le=50, description="The number of recent events for each application.")] = 5,
+) -> list[ApplicationStatus]:
+    """Return the status, uptime, usage and health of every application, as last recorded. No provider is called."""
+    return await load_app_statuses(context.store, context.clock(), events_per_app=logs)

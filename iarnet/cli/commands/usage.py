@@ -1,0 +1,129 @@
+"""The `usage` command."""
+
+from collections.abc import Callable, Sequence
+from typing import Annotated, Any, Literal
+
+import typer
+
+from iarnet.cli.output import colorize_status
+from iarnet.cli.session import CliSession, get_session
+from iarnet.errors import InvalidInput
+
+_NOT_MEASURED = "-"
+_RESOURCE_COLUMNS = ("cpu", "memory", "received", "sent")
+
+_AppArgument = Annotated[str | None, typer.Argument(metavar="APP", help="Application name.", show_default=False)]
+_ProviderOption = Annotated[
+    str | None, typer.Option(metavar="ID", help="Show a provider's usage instead of an application's.")
+]
+_RangeOption = Annotated[
+    Literal["15m", "1h", "6h", "24h", "7d", "30d"] | None,
+    typer.Option("--range", metavar="RANGE", help="Summarize the history of the last 15m, 1h, 6h, 24h, 7d or 30d."),
+]
+
+
+def show_usage(
+    ctx: typer.Context, app: _AppArgument = None, provider: _ProviderOption = None, span: _RangeOption = None
+) -> None:
+    """Show CPU, memory and network usage.
+
+    Without APP, list all applications. A dash stands for a value that is not measured.
+    """
+    session = get_session(ctx)
+    if app and provider:
+        raise InvalidInput(
+            "APP and --provider cannot be combined.", where="--provider", hint="Pass only one of them."
+        )
+    subject = ("apps", app) if app else ("providers", provider) if provider else ()
+    if span and not subject:
+        hint = "Pass APP or --provider."
+        raise InvalidInput("--range requires an application or a provider.", where="--range", hint=hint)
+    if not subject:
+        return _print_apps(session)
+    found = session.client.get(*subject, "usage", *(("history",) if span else ()), range=span)
+    if session.output.json:
+        return session.output.print_json(found)
+    if span:
+        return _print_history(session, found, span)
+    if app:
+        return _print_instances(session, found)
+    rows = [(name, *_format_resources(found[name])) for name in ("machine", "applications")]
+    return session.output.print_table(("scope", *_RESOURCE_COLUMNS), rows)
+
+
+def format_instance_uptime(instances: Sequence[dict[str, Any]]) -> str:
+    """Format the uptime of the instance that started last, or return "" if none runs."""
+    from iarnet.models.quantity import format_uptime
+
+    uptimes = [instance["uptime_s"] for instance in instances if instance["uptime_s"] is not None]
+    return format_uptime(min(uptimes)) if uptimes else ""
+
+
+def _print_apps(session: CliSession) -> None:
+    found = session.client.get("usage")
+    if session.output.json or not found["apps"]:
+        return session.output.print_result(found, "No applications. Deploy one with `iarnet deploy URL`.")
+    rows = [
+        (
+            each["app"],
+            str(sum(instance["state"] == "running" for instance in each["instances"])),
+            *_format_resources(each["total"]),
+            _format(each["total"], "requests_per_s"),
+        )
+        for each in found["apps"]
+    ]
+    return session.output.print_table(("app", "instances", *_RESOURCE_COLUMNS, "requests"), rows)
+
+
+def _print_instances(session: CliSession, found: dict[str, Any]) -> None:
+    if not found["instances"]:
+        return session.output.print_text(f"{found['app']} has no instances.")
+    rows = [
+        (
+            *(each["name"], each["provider_id"], colorize_status(each["state"])),
+            *(format_instance_uptime([each]), str(each["restarts"]), *_format_resources(each["usage"])),
+        )
+        for each in found["instances"]
+    ]
+    return session.output.print_table(
+        ("instance", "provider", "state", "uptime", "restarts", *_RESOURCE_COLUMNS), rows
+    )
+
+
+def _print_history(session: CliSession, found: dict[str, Any], span: str) -> None:
+    rows = [
+        (series["name"], label, *map(format_value, (min(values), sum(values) / len(values), max(values))))
+        for series in found["series"]
+        for metric, (label, format_value) in _METRICS.items()
+        if (values := [value for value in series[metric] or () if value is not None])
+    ]
+    if not rows:
+        return session.output.print_text(f"No usage was recorded in the last {span}.")
+    return session.output.print_table(("name", "metric", "min", "mean", "max"), rows)
+
+
+def _format_resources(usage: dict[str, Any]) -> list[str]:
+    return [_format(usage, metric) for metric, (label, _) in _METRICS.items() if label in _RESOURCE_COLUMNS]
+
+
+def _format(usage: dict[str, Any], metric: str) -> str:
+    return _NOT_MEASURED if usage[metric] is None else _METRICS[metric][1](usage[metric])
+
+
+def _format_bytes(amount: float) -> str:
+    for power, unit in ((4, "TiB"), (3, "GiB"), (2, "MiB"), (1, "KiB")):
+        if amount >= 1024**power:
+            return f"{amount / 1024**power:.1f} {unit}"
+    return f"{amount:.0f} B"
+
+
+_METRICS: dict[str, tuple[str, Callable[[float], str]]] = {
+    "cpu_millis": ("cpu", lambda millis: f"{millis:.0f}m"),
+    "memory_bytes": ("memory", _format_bytes),
+    "received_bytes_per_s": ("received", lambda rate: f"{_format_bytes(rate)}/s"),
+    "sent_bytes_per_s": ("sent", lambda rate: f"{_format_bytes(rate)}/s"),
+    "requests_per_s": ("requests", lambda rate: f"{rate:.2f}/s"),
+    "error_share": ("errors", lambda share: f"{share:.1%}"),
+    "mean_s": ("mean latency", lambda seconds: f"{seconds * 1000:.1f} ms"),
+    "p95_s": ("p95 latency", lambda seconds: f"{seconds * 1000:.1f} ms"),
+}
