@@ -1802,6 +1802,126 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/v1/usage": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List the usage of all applications
+         * @description Return the current usage of every application.
+         */
+        get: operations["listAppUsage"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/apps/{app}/usage": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Get an application's usage
+         * @description Return the current usage of an application and its components, and each instance's uptime and restarts.
+         */
+        get: operations["getAppUsage"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/apps/{app}/usage/history": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Get an application's usage history
+         * @description Return a series for each component or replica. Requests are known only per component.
+         */
+        get: operations["getAppUsageHistory"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/providers/{provider_id}/usage": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Get a provider's usage
+         * @description Return the current usage of a provider's machine, and of this node's instances on it.
+         */
+        get: operations["getProviderUsage"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/providers/{provider_id}/usage/history": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Get a provider's usage history
+         * @description Return the series `applications` and, if the provider can measure it, `machine`.
+         */
+        get: operations["getProviderUsageHistory"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/status": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List the status of all applications
+         * @description Return the status, uptime, usage and health of every application, as last recorded. No provider is called.
+         */
+        get: operations["compatApplicationStatuses"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/v1/peers": {
         parameters: {
             query?: never;
@@ -1994,6 +2114,114 @@ export interface paths {
          *     Healing continues in the background. The response names the secrets that were not recovered.
          */
         post: operations["adoptApp"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/apps/{app}/files": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List files
+         * @description Return the files in the application's directory at a commit.
+         */
+        get: operations["listFiles"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/apps/{app}/files/content": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Read a file
+         * @description Return the first 512 KiB of a file. Symbolic links are not followed, and submodules are not entered.
+         */
+        get: operations["readFile"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/apps/{app}/diff": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Compare two commits or revisions
+         * @description Return the first 2,000 files that differ.
+         */
+        get: operations["compareCode"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/apps/{app}/edits": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List edits
+         * @description Return the commits that were saved on the node. To deploy one, pass it as `commit` with `fetch` false.
+         */
+        get: operations["getEdits"];
+        put?: never;
+        /**
+         * Save files
+         * @description Commit files to the branch that the node holds. Nothing is deployed, and nothing is pushed upstream.
+         */
+        post: operations["saveEdits"];
+        /**
+         * Discard edits
+         * @description Delete the branch of edits. Revisions that were made from it keep running, and can be rolled back to.
+         */
+        delete: operations["discardEdits"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/apps/{app}/edits/patch": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Download edits as a patch
+         * @description Return the edits as a mailbox that `git am` applies to their upstream commit.
+         */
+        get: operations["downloadPatch"];
+        put?: never;
+        post?: never;
         delete?: never;
         options?: never;
         head?: never;
@@ -2791,6 +3019,30 @@ export interface components {
             error_share: number | null;
         };
         /**
+         * AppUsage
+         * @description The current usage of an application. The requests in `total` are those to its published components.
+         */
+        AppUsage: {
+            /**
+             * App
+             * @example shop
+             */
+            app: string;
+            total: components["schemas"]["Usage"];
+            /** Components */
+            components: components["schemas"]["ComponentUsage"][];
+            /** Instances */
+            instances: components["schemas"]["InstanceUsage"][];
+        };
+        /**
+         * AppUsageList
+         * @description The current usage of all applications.
+         */
+        AppUsageList: {
+            /** Apps */
+            apps: components["schemas"]["AppUsage"][];
+        };
+        /**
          * AppView
          * @description Status of an application.
          *
@@ -3036,6 +3288,88 @@ export interface components {
             storage: number;
         };
         /**
+         * ApplicationStatus
+         * @description The status and usage of an application. A value that is not measured is absent.
+         *
+         *     `warning` means that it runs, but that an instance is down or the last change failed. `state` is its status under
+         *     `/api/v1`, which also shows a change in progress.
+         */
+        ApplicationStatus: {
+            /**
+             * Id
+             * @example shop
+             */
+            id: string;
+            /** Name */
+            name: string;
+            /**
+             * Status
+             * @enum {string}
+             */
+            status: "running" | "stopped" | "error" | "warning";
+            /**
+             * State
+             * @enum {string}
+             */
+            state: "idle" | "deploying" | "running" | "degraded" | "stopping" | "stopped" | "failed" | "deleting";
+            /**
+             * Uptime
+             * @description of the oldest running instance; empty if none runs
+             * @example 3d4h
+             */
+            uptime: string;
+            /** Uptimeseconds */
+            uptimeSeconds: number | null;
+            /**
+             * Instances
+             * @description running instances
+             */
+            instances: number;
+            /** Restarts */
+            restarts: number;
+            /**
+             * Runningon
+             * @description providers
+             */
+            runningOn: string[];
+            /**
+             * Cpu
+             * @description percent of the instances' limits
+             */
+            cpu: number | null;
+            /**
+             * Memory
+             * @description percent of the instances' limits
+             */
+            memory: number | null;
+            /**
+             * Network
+             * @description bytes per second, received and sent
+             */
+            network: number | null;
+            /**
+             * Storage
+             * @description percent; no provider measures it continuously
+             */
+            storage: number | null;
+            metrics: components["schemas"]["StatusMetrics"];
+            /**
+             * Health
+             * @enum {string}
+             */
+            health: "healthy" | "unhealthy" | "unknown";
+            /** Healthchecks */
+            healthChecks: components["schemas"]["StatusHealthCheck"][];
+            /** Logs */
+            logs: components["schemas"]["StatusLogEntry"][];
+            /**
+             * Lastupdated
+             * Format: date-time
+             * @example 2026-12-24T18:00:00Z
+             */
+            lastUpdated: string;
+        };
+        /**
          * BuildLogView
          * @description Output of a component's image build.
          */
@@ -3259,7 +3593,7 @@ export interface components {
             fetch?: boolean;
             /**
              * Commit
-             * @description Imported commit to deploy if `fetch` is false. Defaults to the running commit or, if there is none, to the latest import.
+             * @description Imported or saved commit to deploy if `fetch` is false. Defaults to the running commit or, if there is none, to the latest import.
              */
             commit?: string | null;
             /**
@@ -3356,6 +3690,32 @@ export interface components {
              * @example /api/v1/codec/ui/KEY
              */
             ui_codec_path: string;
+        };
+        /**
+         * CommitDiff
+         * @description The first files that differ between two commits. `total` counts all of them.
+         *
+         *     `unified` is the diff as text, if it was requested. `unified_truncated` means that it is only the beginning.
+         */
+        CommitDiff: {
+            /**
+             * From Commit
+             * @example 3f786850e387550fdab836ed7e6dc881de23001b
+             */
+            from_commit: string;
+            /**
+             * To Commit
+             * @example 3f786850e387550fdab836ed7e6dc881de23001b
+             */
+            to_commit: string;
+            /** Files */
+            files: components["schemas"]["FileDifference"][];
+            /** Total */
+            total: number;
+            /** Unified */
+            unified: string | null;
+            /** Unified Truncated */
+            unified_truncated: boolean;
         };
         /**
          * CompatAnalysis
@@ -4184,6 +4544,15 @@ export interface components {
              * @default
              */
             instance: string;
+        };
+        /**
+         * ComponentUsage
+         * @description The current usage of a component's instances together, and the requests that the gateway passes to them.
+         */
+        ComponentUsage: {
+            /** Name */
+            name: string;
+            usage: components["schemas"]["Usage"];
         };
         /**
          * ComponentView
@@ -5406,6 +5775,48 @@ export interface components {
             env: string | null;
         };
         /**
+         * EditBranch
+         * @description The edits that the node holds for an application. `head` and `base` are null if there are none.
+         *
+         *     `base` is the upstream commit below the edits, and `commits` lists them newest first. `deployed` is the commit
+         *     that runs or ran last, and `latest` the latest import. `deployed_is_edit` stays true if the edits are discarded.
+         */
+        EditBranch: {
+            /** Head */
+            head: string | null;
+            /** Base */
+            base: string | null;
+            /** Commits */
+            commits: components["schemas"]["EditCommit"][];
+            /** Deployed */
+            deployed: string | null;
+            /** Deployed Is Edit */
+            deployed_is_edit: boolean;
+            /** Latest */
+            latest: string | null;
+        };
+        /**
+         * EditCommit
+         * @description A commit that was saved on the node.
+         */
+        EditCommit: {
+            /**
+             * Commit
+             * @example 3f786850e387550fdab836ed7e6dc881de23001b
+             */
+            commit: string;
+            /** Message */
+            message: string;
+            /** Author */
+            author: string;
+            /**
+             * Time
+             * Format: date-time
+             * @example 2026-12-24T18:00:00Z
+             */
+            time: string;
+        };
+        /**
          * EndpointBody
          * @description Load-balancing weight of an endpoint, relative to the other endpoints of its component.
          */
@@ -5683,6 +6094,111 @@ export interface components {
             content: string;
             /** Notes */
             notes: string[];
+        };
+        /**
+         * FileContent
+         * @description A file at a commit.
+         *
+         *     `text` has the file's own line endings. It is the target of a symlink, the commit of a submodule, and None for a
+         *     binary file. `read_only` says why the file can't be edited. With `not-utf-8`, invalid bytes are shown as U+FFFD.
+         *     `truncated` means that `text` is only the beginning.
+         */
+        FileContent: {
+            /**
+             * Commit
+             * @example 3f786850e387550fdab836ed7e6dc881de23001b
+             */
+            commit: string;
+            /**
+             * Path
+             * @example web/index.html
+             */
+            path: string;
+            /**
+             * Kind
+             * @enum {string}
+             */
+            kind: "file" | "executable" | "symlink" | "submodule";
+            /** Size Bytes */
+            size_bytes: number;
+            /** Text */
+            text: string | null;
+            /** Truncated */
+            truncated: boolean;
+            /** Read Only */
+            read_only: ("binary" | "not-utf-8" | "too-large" | "symlink" | "submodule" | "protected") | null;
+        };
+        /**
+         * FileDifference
+         * @description A file that differs between two commits. The numbers of lines are None for a binary or very large file.
+         */
+        FileDifference: {
+            /**
+             * Path
+             * @example web/index.html
+             */
+            path: string;
+            /**
+             * Status
+             * @enum {string}
+             */
+            status: "added" | "deleted" | "modified";
+            /** Old Kind */
+            old_kind: ("file" | "executable" | "symlink" | "submodule") | null;
+            /** New Kind */
+            new_kind: ("file" | "executable" | "symlink" | "submodule") | null;
+            /** Additions */
+            additions: number | null;
+            /** Deletions */
+            deletions: number | null;
+        };
+        /**
+         * FileEdit
+         * @description The new text of a file, stored exactly as given, or null to delete the file. A file keeps its mode.
+         */
+        FileEdit: {
+            /**
+             * Path
+             * @example web/index.html
+             */
+            path: string;
+            /** Text */
+            text: string | null;
+        };
+        /**
+         * FileEntry
+         * @description A file in a commit. Directories are implied by the paths.
+         */
+        FileEntry: {
+            /**
+             * Path
+             * @example web/index.html
+             */
+            path: string;
+            /**
+             * Kind
+             * @enum {string}
+             */
+            kind: "file" | "executable" | "symlink" | "submodule";
+        };
+        /**
+         * FileListing
+         * @description The first files of a commit that match a filter, sorted by path.
+         *
+         *     `total` counts all matches. `unlisted` counts the files that are left out because their names are not UTF-8.
+         */
+        FileListing: {
+            /**
+             * Commit
+             * @example 3f786850e387550fdab836ed7e6dc881de23001b
+             */
+            commit: string;
+            /** Files */
+            files: components["schemas"]["FileEntry"][];
+            /** Total */
+            total: number;
+            /** Unlisted */
+            unlisted: number;
         };
         /**
          * GitSource
@@ -6038,6 +6554,37 @@ export interface components {
              * @default false
              */
             singleton: boolean;
+        };
+        /**
+         * InstanceUsage
+         * @description The current usage of an instance.
+         *
+         *     `uptime_s` counts from its last start and is null unless it runs. `restarts` counts the starts after its first
+         *     that the node has observed; an instance that a deployment replaces starts again at 0.
+         */
+        InstanceUsage: {
+            /** Name */
+            name: string;
+            /** Component */
+            component: string;
+            /** Replica */
+            replica: number;
+            /** Provider Id */
+            provider_id: string;
+            /**
+             * State
+             * @enum {string}
+             */
+            state: "pending" | "created" | "running" | "exited" | "lost" | "removed";
+            /** Uptime S */
+            uptime_s: number | null;
+            /** Restarts */
+            restarts: number;
+            /** Cpu Limit Millis */
+            cpu_limit_millis: number;
+            /** Memory Limit Bytes */
+            memory_limit_bytes: number | null;
+            usage: components["schemas"]["Usage"];
         };
         /**
          * IrreversibleEffect
@@ -7526,6 +8073,26 @@ export interface components {
             is_advertised: boolean;
         };
         /**
+         * ProviderUsage
+         * @description The current usage of a provider. `measured_at` is null if there is no recent measurement.
+         *
+         *     `machine` includes other workloads, and is not measured for a cluster or a peer. `applications` is the part that
+         *     this node's instances use.
+         */
+        ProviderUsage: {
+            /**
+             * Provider Id
+             * @example local
+             */
+            provider_id: string;
+            /** Measured At */
+            measured_at: string | null;
+            /** @default {} */
+            machine: components["schemas"]["Usage"];
+            /** @default {} */
+            applications: components["schemas"]["Usage"];
+        };
+        /**
          * RecentTraffic
          * @description Traffic rates and latencies over the last `over_s` seconds. Latencies are null without responses.
          *
@@ -7912,7 +8479,7 @@ export interface components {
             on_failure?: "rollback" | "hold" | "auto";
             /**
              * Fetch
-             * @description Fetch the latest commit first. Defaults to true unless overrides are specified.
+             * @description Fetch the latest commit first. Defaults to true, unless overrides are specified or the deployment was of a saved edit.
              */
             fetch?: boolean | null;
             /**
@@ -8341,6 +8908,26 @@ export interface components {
             follow: string;
         };
         /**
+         * SaveEditsBody
+         * @description Files to save as one commit.
+         */
+        SaveEditsBody: {
+            /**
+             * Parent
+             * @description The commit that was edited. If there are edits, it must be the last one.
+             * @example 3f786850e387550fdab836ed7e6dc881de23001b
+             */
+            parent: string;
+            /**
+             * Message
+             * @description One line.
+             * @example Correct the title
+             */
+            message: string;
+            /** Files */
+            files: components["schemas"]["FileEdit"][];
+        };
+        /**
          * ScaleBody
          * @description Replica counts by component.
          */
@@ -8440,11 +9027,23 @@ export interface components {
             services: components["schemas"]["CatalogService"][];
         };
         /**
+         * SourceEdit
+         * @description What recreates a commit that was saved on a node and exists in no remote repository.
+         *
+         *     `pack` is a thin Git pack, in Base64, with all objects that were added since the upstream commit `base`.
+         */
+        SourceEdit: {
+            /** Base */
+            base: string;
+            /** Pack */
+            pack: string;
+        };
+        /**
          * SourceSnapshot
-         * @description A fetched commit. `commit` and `tree` are hex object IDs in the node's Git object store.
+         * @description A fetched or saved commit. `commit` and `tree` are hex object IDs in the node's Git object store.
          *
          *     `fetched_at` is when it was last requested, so the newest snapshot is the wanted one even after a return to an
-         *     older commit.
+         *     older commit. `edit` is set if the commit was saved on a node.
          */
         SourceSnapshot: {
             /**
@@ -8473,6 +9072,67 @@ export interface components {
              * @example 2026-12-24T18:00:00Z
              */
             fetched_at: string;
+            edit: components["schemas"]["SourceEdit"] | null;
+        };
+        /**
+         * StatusHealthCheck
+         * @description Whether an instance runs on a reachable provider and passes its health check.
+         */
+        StatusHealthCheck: {
+            /** Name */
+            name: string;
+            /**
+             * Status
+             * @enum {string}
+             */
+            status: "pass" | "fail";
+            /** Message */
+            message: string | null;
+            /**
+             * Lastcheck
+             * Format: date-time
+             * @example 2026-12-24T18:00:00Z
+             */
+            lastCheck: string;
+        };
+        /**
+         * StatusLogEntry
+         * @description An entry of the application's event log. `source` is a component.
+         */
+        StatusLogEntry: {
+            /**
+             * Timestamp
+             * Format: date-time
+             * @example 2026-12-24T18:00:00Z
+             */
+            timestamp: string;
+            /**
+             * Level
+             * @enum {string}
+             */
+            level: "info" | "warn" | "error";
+            /** Message */
+            message: string;
+            /** Source */
+            source: string | null;
+        };
+        /**
+         * StatusMetrics
+         * @description Requests to an application's published components in the last minute.
+         */
+        StatusMetrics: {
+            /** Requestspersecond */
+            requestsPerSecond: number | null;
+            /**
+             * Responsetime
+             * @description mean, in milliseconds
+             */
+            responseTime: number | null;
+            /**
+             * Errorrate
+             * @description percent
+             */
+            errorRate: number | null;
         };
         /**
          * StepSpan
@@ -8619,6 +9279,75 @@ export interface components {
              * @default
              */
             message: string;
+        };
+        /**
+         * Usage
+         * @description Resource usage and traffic, averaged over an interval. A field is null if it was not measured.
+         *
+         *     `cpu_millis` is in thousandths of a core. `error_share` (0 to 1) and the latencies are null without requests. When
+         *     intervals or components are combined, `p95_s` is the mean of their percentiles, weighted by requests.
+         */
+        Usage: {
+            /** Cpu Millis */
+            cpu_millis: number | null;
+            /** Memory Bytes */
+            memory_bytes: number | null;
+            /** Received Bytes Per S */
+            received_bytes_per_s: number | null;
+            /** Sent Bytes Per S */
+            sent_bytes_per_s: number | null;
+            /** Requests Per S */
+            requests_per_s: number | null;
+            /** Error Share */
+            error_share: number | null;
+            /** Mean S */
+            mean_s: number | null;
+            /** P95 S */
+            p95_s: number | null;
+        };
+        /**
+         * UsageHistory
+         * @description Mean usage in consecutive steps of `step_s` seconds. `times` are their starts, in Unix time.
+         */
+        UsageHistory: {
+            /** Step S */
+            step_s: number;
+            /** Times */
+            times: number[];
+            /** Series */
+            series: components["schemas"]["UsageSeries"][];
+        };
+        /**
+         * UsageSeries
+         * @description The history of a component, one of its replicas, or a provider's `machine` or `applications`.
+         *
+         *     Each metric (see `Usage`) has one value for each of the history's `times`, with null for a gap. The metric itself
+         *     is null if it was never measured in the range.
+         */
+        UsageSeries: {
+            /**
+             * Name
+             * @example web
+             */
+            name: string;
+            /** Replica */
+            replica: number | null;
+            /** Cpu Millis */
+            cpu_millis: (number | null)[] | null;
+            /** Memory Bytes */
+            memory_bytes: (number | null)[] | null;
+            /** Received Bytes Per S */
+            received_bytes_per_s: (number | null)[] | null;
+            /** Sent Bytes Per S */
+            sent_bytes_per_s: (number | null)[] | null;
+            /** Requests Per S */
+            requests_per_s: (number | null)[] | null;
+            /** Error Share */
+            error_share: (number | null)[] | null;
+            /** Mean S */
+            mean_s: (number | null)[] | null;
+            /** P95 S */
+            p95_s: (number | null)[] | null;
         };
         /**
          * Variable
@@ -12558,6 +13287,192 @@ export interface operations {
             };
         };
     };
+    listAppUsage: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["AppUsageList"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    getAppUsage: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                app: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["AppUsage"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    getAppUsageHistory: {
+        parameters: {
+            query?: {
+                /** @description How far back to look. */
+                range?: "15m" | "1h" | "6h" | "24h" | "7d" | "30d";
+                by?: "component" | "replica";
+            };
+            header?: never;
+            path: {
+                app: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["UsageHistory"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    getProviderUsage: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                provider_id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ProviderUsage"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    getProviderUsageHistory: {
+        parameters: {
+            query?: {
+                /** @description How far back to look. */
+                range?: "15m" | "1h" | "6h" | "24h" | "7d" | "30d";
+            };
+            header?: never;
+            path: {
+                provider_id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["UsageHistory"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    compatApplicationStatuses: {
+        parameters: {
+            query?: {
+                /** @description The number of recent events for each application. */
+                logs?: number;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ApplicationStatus"][];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
     listPeers: {
         parameters: {
             query?: never;
@@ -12902,6 +13817,241 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["AdoptResult"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    listFiles: {
+        parameters: {
+            query?: {
+                /** @description A revision (`r3` or `3`), the full ID of an imported or saved commit, `deployed` (the latest import if nothing was deployed), `latest` (the latest import) or `edits` (the last saved edit). */
+                at?: string;
+                /** @description Text that the path contains, ignoring case. */
+                query?: string;
+                limit?: number;
+            };
+            header?: never;
+            path: {
+                app: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["FileListing"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    readFile: {
+        parameters: {
+            query: {
+                path: string;
+                /** @description A revision (`r3` or `3`), the full ID of an imported or saved commit, `deployed` (the latest import if nothing was deployed), `latest` (the latest import) or `edits` (the last saved edit). */
+                at?: string;
+            };
+            header?: never;
+            path: {
+                app: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["FileContent"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    compareCode: {
+        parameters: {
+            query: {
+                /** @description A revision (`r3` or `3`), the full ID of an imported or saved commit, `deployed` (the latest import if nothing was deployed), `latest` (the latest import) or `edits` (the last saved edit). */
+                from: string;
+                /** @description A revision (`r3` or `3`), the full ID of an imported or saved commit, `deployed` (the latest import if nothing was deployed), `latest` (the latest import) or `edits` (the last saved edit). */
+                to?: string;
+                /** @description Also return the first 2 MiB of the diff as text. */
+                unified?: boolean;
+            };
+            header?: never;
+            path: {
+                app: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["CommitDiff"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    getEdits: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                app: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["EditBranch"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    saveEdits: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                app: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["SaveEditsBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            201: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["EditCommit"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    discardEdits: {
+        parameters: {
+            query: {
+                /** @description The last edit, so that no newer one is discarded unseen. */
+                head: string;
+            };
+            header?: never;
+            path: {
+                app: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    downloadPatch: {
+        parameters: {
+            query?: {
+                /** @description A revision (`r3` or `3`), the full ID of an imported or saved commit, `deployed` (the latest import if nothing was deployed), `latest` (the latest import) or `edits` (the last saved edit). */
+                at?: string;
+            };
+            header?: never;
+            path: {
+                app: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "text/x-patch": string;
                 };
             };
             default: {

@@ -1,0 +1,4 @@
+export * from "./ProviderUsageChart";
+export * from "./RangeControl";
+export * from "./series";
+export * from "./TimeSeriesChart";
