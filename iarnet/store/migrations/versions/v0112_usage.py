@@ -3,8 +3,8 @@
 import sqlalchemy as sa
 from alembic import op
 
-revision = "0110_from_0109"
-down_revision = "0109_from_0108"
+revision = "0112_from_0111"
+down_revision = "0111_from_0110"
 
 _METRICS = (
     *("cpu_millis", "memory_bytes", "received_bytes_per_s", "sent_bytes_per_s"),
