@@ -1,3 +1,105 @@
+import { Workflow } from "lucide-react";
+import { Link } from "react-router";
+import {
+  Alert,
+  Card,
+  CardBody,
+  CardHeader,
+  DescriptionList,
+  EmptyState,
+  InlineCode,
+  Page,
+  RelativeTime,
+} from "@/components";
+import { ComponentGraph } from "@/components/graph";
+import { formatCommit } from "@/lib/format";
+import { useQueryParam } from "@/lib/hooks";
+import { ComponentTable } from "./ComponentTable";
+import { InstanceTable } from "./InstanceTable";
+import { listProviders } from "./lifecycle";
+import { useT } from "./locales";
+import { type App, useApp } from "./queries";
+
+/** Show an application's live graph, details, components and instances. */
 export default function OverviewTab() {
-  return null;
+  const t = useT();
+  const app = useApp();
+  const [chosen, setChosen] = useQueryParam("component");
+  const selected = app.components.find(({ name }) => name === chosen)?.name;
+  const nodes = app.components.map((component) => ({
+    name: component.name,
+    kind: component.kind,
+    detail: component.framework ?? component.language ?? undefined,
+    status: component.state,
+    provider: listProviders(component).join(", ") || undefined,
+  }));
+  return (
+    <Page>
+      <div className="grid gap-4 xl:grid-cols-[minmax(0,1fr)_22rem]">
+        <Card className="flex flex-col overflow-hidden">
+          <CardHeader title={t("overview.graph")} />
+          {nodes.length > 0 ? (
+            <ComponentGraph
+              nodes={nodes}
+              edges={app.edges}
+              selected={selected}
+              onSelect={(name) => setChosen(name === selected ? "" : name)}
+              className="grow"
+            />
+          ) : (
+            <EmptyState
+              icon={Workflow}
+              title={t("overview.noComponents")}
+              description={t("overview.noComponentsHint")}
+              className="grow"
+            />
+          )}
+        </Card>
+        <Details app={app} />
+      </div>
+      {nodes.length > 0 && <ComponentTable app={app} selected={selected} onShowAll={() => setChosen("")} />}
+      {nodes.length > 0 && <InstanceTable app={app} selected={selected} />}
+      {app.warnings.length > 0 && (
+        <Alert tone="warning" title={t("overview.warnings")}>
+          {app.warnings.map(({ message, file, line }, index) => (
+            <p key={index}>
+              <InlineCode text={message} />{" "}
+              {file && <code className="text-xs text-muted">{line ? `${file}:${line}` : file}</code>}
+            </p>
+          ))}
+        </Alert>
+      )}
+    </Page>
+  );
+}
+
+function Details({ app }: { app: App }) {
+  const t = useT();
+  const link = (tab: string, text: string) => (
+    <Link to={`/apps/${app.name}/${tab}`} className="link font-mono text-xs">
+      {text}
+    </Link>
+  );
+  const items = [
+    { label: t("overview.type"), value: t(`type.${app.type ?? "unknown"}`) },
+    { label: t("overview.repository"), value: app.git.url },
+    ...(app.git.subdir ? [{ label: t("overview.directory"), value: app.git.subdir }] : []),
+    { label: t("overview.branch"), value: app.git.ref || t("defaultBranch") },
+    { label: t("overview.commit"), value: app.commit ? link("code", formatCommit(app.commit)) : "—" },
+    {
+      label: t("overview.revision"),
+      value: app.revision ? link(`revisions?revision=${app.revision}`, `r${app.revision}`) : "—",
+    },
+    { label: t("overview.lastDeployed"), value: <RelativeTime time={app.last_deployed_at} /> },
+    { label: t("overview.created"), value: <RelativeTime time={app.created_at} /> },
+  ];
+  return (
+    <Card>
+      <CardHeader title={t("overview.details")} />
+      <CardBody className="flex flex-col gap-3 text-[13px]">
+        {app.description && <p className="border-b pb-3 wrap-anywhere">{app.description}</p>}
+        <DescriptionList items={items} />
+      </CardBody>
+    </Card>
+  );
 }

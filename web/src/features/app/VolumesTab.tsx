@@ -1,3 +1,112 @@
+import { useQuery } from "@tanstack/react-query";
+import { HardDrive, Trash2 } from "lucide-react";
+import { useState } from "react";
+import { api, type Schemas, unwrap } from "@/api/client";
+import {
+  Alert,
+  Badge,
+  Card,
+  CardHeader,
+  ConfirmDialog,
+  EmptyState,
+  IconButton,
+  QueryState,
+  Table,
+  Td,
+  Th,
+} from "@/components";
+import { formatBytes } from "@/lib/format";
+import { useT } from "./locales";
+import { refreshApp, useApp } from "./queries";
+
+type Volume = Schemas["VolumeView"];
+
+const STATE_TONES = { "in-use": "success", idle: "neutral", orphaned: "warning" } as const;
+
+/** List an application's volumes, and delete those that are not in use. */
 export default function VolumesTab() {
-  return null;
+  const t = useT();
+  const app = useApp();
+  const query = useQuery({
+    queryKey: ["app", app.name, "volumes"],
+    queryFn: () => unwrap(api.GET("/api/v1/volumes", { params: { query: { app: app.name } } })),
+  });
+  const [deleting, setDeleting] = useState<Volume>();
+  return (
+    <Card>
+      <CardHeader title={t("volumes.title")} description={t("volumes.description")} />
+      <QueryState query={query}>
+        {({ volumes }) =>
+          volumes.length === 0 ? (
+            <EmptyState icon={HardDrive} title={t("volumes.empty")} description={t("volumes.emptyHint")} />
+          ) : (
+            <Table label={t("volumes.title")}>
+              <thead>
+                <tr>
+                  <Th>{t("name")}</Th>
+                  <Th>{t("component")}</Th>
+                  <Th>{t("provider")}</Th>
+                  <Th>{t("volumes.size")}</Th>
+                  <Th>{t("state")}</Th>
+                  <Th className="text-right">{t("actions")}</Th>
+                </tr>
+              </thead>
+              <tbody className="whitespace-nowrap">
+                {volumes.map((volume) => (
+                  <tr key={`${volume.provider_id}/${volume.name}`}>
+                    <Td className="font-mono text-xs font-medium">{volume.name}</Td>
+                    <Td>{volume.component}</Td>
+                    <Td>{volume.provider_id}</Td>
+                    <Td>{volume.size_bytes === null ? "—" : formatBytes(volume.size_bytes)}</Td>
+                    <Td>
+                      <Badge tone={STATE_TONES[volume.state]}>{t(`volumes.state.${volume.state}`)}</Badge>
+                    </Td>
+                    <Td className="text-right">
+                      <IconButton
+                        size="sm"
+                        label={t("volumes.deleteOf", { name: volume.name })}
+                        onClick={() => setDeleting(volume)}
+                      >
+                        <Trash2 />
+                      </IconButton>
+                    </Td>
+                  </tr>
+                ))}
+              </tbody>
+            </Table>
+          )
+        }
+      </QueryState>
+      {deleting && <DeleteVolumeDialog volume={deleting} onClose={() => setDeleting(undefined)} />}
+    </Card>
+  );
+}
+
+function DeleteVolumeDialog({ volume, onClose }: { volume: Volume; onClose: () => void }) {
+  const t = useT();
+  const { app, name, state, provider_id: provider } = volume;
+  const force = state === "idle";
+  const inUse = state === "in-use";
+  async function remove() {
+    const [, component = "", key = ""] = name.split("/");
+    const params = { path: { app, component, volume: key }, query: { provider, force } };
+    await api.DELETE("/api/v1/volumes/{app}/{component}/{volume}", { params });
+    refreshApp(app);
+  }
+  return (
+    <ConfirmDialog
+      open
+      destructive
+      onOpenChange={onClose}
+      title={t("volumes.deleteOf", { name })}
+      description={inUse ? undefined : t(force ? "volumes.deleteIdle" : "dataLost")}
+      confirmLabel={t("action.delete.label")}
+      confirmText={inUse ? undefined : name}
+      disabled={inUse}
+      cli={["volumes", "rm", name, "--provider", provider, force && "--force"]}
+      onConfirm={remove}
+    >
+      {inUse && <Alert tone="warning" title={t("volumes.inUse")} />}
+    </ConfirmDialog>
+  );
 }

@@ -43,3 +43,8 @@ export function getDeploymentPath(deployment: { app: string; id: string }): stri
 export function getFailedDeployment({ deployment }: Pick<App, "deployment">) {
   return deployment && ["failed", "rolled-back"].includes(deployment.status) ? deployment : undefined;
 }
+
+/** Return the providers that a component has instances on. */
+export function listProviders(component: { instances: readonly { provider_id: string }[] }): string[] {
+  return [...new Set(component.instances.map((instance) => instance.provider_id))];
+}

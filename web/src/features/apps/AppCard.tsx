@@ -1,0 +1,106 @@
+import { CircleAlert, Clock, GitBranch, Package, Play, Square } from "lucide-react";
+import { memo } from "react";
+import { Link } from "react-router";
+import { Button, Card, Checkbox, ExternalLink, RelativeTime, StatusBadge } from "@/components";
+import { cn } from "@/lib/cn";
+import {
+  type Action,
+  getDeploymentPath,
+  getFailedDeployment,
+  getRunAction,
+  isActive,
+  isChanging,
+} from "../app/lifecycle";
+import { useT as useAppT } from "../app/locales";
+import type { App } from "../app/queries";
+import { useT } from "./locales";
+
+export interface CardHandlers {
+  onSelect: (app: App, selected: boolean) => void;
+  onAction: (app: string, action: Action) => void;
+}
+
+/** Show an application's summary, with a button to run or stop it. */
+export const AppCard = memo(function AppCard({
+  app,
+  selected,
+  onSelect,
+  onAction,
+}: CardHandlers & { app: App; selected: boolean }) {
+  const t = useT();
+  const appT = useAppT();
+  const failed = getFailedDeployment(app);
+  const [address] = Object.values(app.addresses);
+  const active = isActive(app);
+  return (
+    <Card
+      role="group"
+      aria-label={app.name}
+      className={cn(
+        "relative flex h-full flex-col hover:border-line-strong",
+        selected && "border-accent hover:border-accent",
+      )}
+    >
+      <div className="flex min-h-0 flex-1 flex-col gap-1.5 px-4 pt-3.5 pb-3">
+        <div className="flex items-center gap-2.5">
+          <Checkbox
+            className="relative z-1"
+            aria-label={t("select", { name: app.name })}
+            checked={selected}
+            onCheckedChange={(checked) => onSelect(app, checked)}
+          />
+          <h2 className="min-w-0 flex-1 truncate font-semibold">
+            <Link to={`/apps/${app.name}`} className="-outline-offset-2 after:absolute after:inset-0">
+              {app.title || app.name}
+            </Link>
+          </h2>
+          <StatusBadge status={app.status} />
+        </div>
+        <p className="line-clamp-2 text-[13px] text-muted wrap-anywhere">{app.description || app.git.url}</p>
+        <div className="mt-auto grid grid-cols-2 gap-x-3 gap-y-1.5 text-xs text-muted *:flex *:min-w-0 *:items-center *:gap-1.5 [&_svg]:size-3.5 [&_svg]:shrink-0">
+          <span>
+            <GitBranch />
+            <span className="truncate">{app.git.ref || appT("defaultBranch")}</span>
+          </span>
+          <span>
+            <Package />
+            <span className="truncate">{appT(`type.${app.type ?? "unknown"}`)}</span>
+          </span>
+          <span className="col-span-2">
+            <Clock />
+            {app.last_deployed_at ? (
+              <span>
+                {t("deployed")} <RelativeTime time={app.last_deployed_at} />
+              </span>
+            ) : (
+              t("neverDeployed")
+            )}
+          </span>
+        </div>
+      </div>
+      <div className="flex h-11 shrink-0 items-center gap-3 border-t pr-3 pl-4 text-xs *:relative *:z-1">
+        {failed ? (
+          <Link
+            to={getDeploymentPath(failed)}
+            className="inline-flex min-w-0 items-center gap-1.5 text-danger hover:underline"
+          >
+            <CircleAlert className="size-3.5 shrink-0" />
+            <span className="truncate">{t("lastFailed")}</span>
+          </Link>
+        ) : (
+          address && <ExternalLink href={address} />
+        )}
+        {isChanging(app) && app.deployment ? (
+          <Button asChild size="sm" className="ml-auto">
+            <Link to={getDeploymentPath(app.deployment)}>{t("progress")}</Link>
+          </Button>
+        ) : (
+          <Button size="sm" className="ml-auto" onClick={() => onAction(app.name, active ? "stop" : getRunAction(app))}>
+            {active ? <Square /> : <Play />}
+            {active ? appT("action.stop.label") : t("run")}
+          </Button>
+        )}
+      </div>
+    </Card>
+  );
+});
