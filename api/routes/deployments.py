@@ -1,5 +1,6 @@
 """Routes for an application's deployment history, revisions and instances."""
 
+import asyncio
 from typing import Annotated
 
 from fastapi import APIRouter, Path, Query
@@ -71,6 +72,23 @@ async def list_deployments(
     if not found:
         await context.store.apps.get(app)
     return DeploymentList(deployments=found)
+
+
+@router.get(
+    "/deployments",
+    operation_id="listRecentDeployments",
+    summary="List the deployments of all applications",
+    dependencies=[require("app.read", "deployment")],
+)
+async def list_recent_deployments(
+    context: ContextDep,
+    runs: RunsDep,
+    status: Annotated[tuple[DeploymentStatus, ...], Query(description="Repeat it to match any of several.")] = (),
+    limit: int = Query(50, ge=1, le=1000),
+) -> DeploymentList:
+    """Return the deployments of all existing applications, most recently started first."""
+    found = await context.store.deployments.list_recent(statuses=status, limit=limit)
+    return DeploymentList(deployments=await asyncio.gather(*map(runs.with_live_progress, found)))
 
 
 @router.get(

@@ -156,6 +156,12 @@ class DeploymentRepository(Protocol):
         """Return the running deployments of all apps."""
         ...
 
+    async def list_recent(
+        self, *, statuses: Sequence[DeploymentStatus] = (), limit: int = 50
+    ) -> Sequence[Deployment]:
+        """Return the deployments of all existing apps, most recently started first. No `statuses` means any."""
+        ...
+
     async def get_last_successful_epoch(self, app: str) -> int:
         """Return the epoch of the app's last successful change, or 0 if there is none."""
         ...

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from datetime import datetime
 from typing import Any
 
-from sqlalchemy import Connection, Result, Row, bindparam, func, select, update
+from sqlalchemy import Connection, Result, Row, bindparam, exists, func, select, update
 
 from iarnet.errors import NotFound, StaleEpoch
 from iarnet.models.activity_io import BeginChangeInput
@@ -16,7 +16,7 @@ from iarnet.store.apps import create_app, delete_app, read_app, update_app
 from iarnet.store.base import Clock
 from iarnet.store.database import Database
 from iarnet.store.statements import select_rows
-from iarnet.store.tables import deployments
+from iarnet.store.tables import apps, deployments
 
 _APP_STATUS_BY_CAUSE: dict[ChangeCause, AppStatus] = {"stop": "stopping", "delete": "deleting"}
 SUPERSEDED_FAILURE = DeploymentFailure(
@@ -102,6 +102,16 @@ class SqlDeploymentRepository:
         return await self._database.read(
             lambda c: [_row_to_deployment(row) for row in select_rows(c, _DEPLOYMENTS, status="running")]
         )
+
+    async def list_recent(
+        self, *, statuses: Sequence[DeploymentStatus] = (), limit: int = 50
+    ) -> Sequence[Deployment]:
+        """Read the newest deployments of all apps, except those of a deleted app that had the same name."""
+        is_current = exists().where(apps.c.name == deployments.c.app, apps.c.created_at <= deployments.c.started_at)
+        query = _DEPLOYMENTS.where(is_current).order_by(deployments.c.started_at.desc(), deployments.c.number.desc())
+        if statuses:
+            query = query.where(deployments.c.status.in_(statuses))
+        return await self._database.read(lambda c: [_row_to_deployment(row) for row in c.execute(query.limit(limit))])
 
     async def get_last_successful_epoch(self, app: str) -> int:
         """Read the highest epoch of the successful deployments, or 0."""

@@ -1,12 +1,15 @@
 // Read the OpenAPI schema from standard input and write TypeScript types to the given file.
 import { writeFileSync } from "node:fs";
-import { json } from "node:stream/consumers";
+import { text } from "node:stream/consumers";
 import openapiTS, { astToString } from "openapi-typescript";
 
 const PREFIX = "#/components/schemas/";
 const HEADER = "// Generated from the OpenAPI schema by `make web-types`. Do not edit.\n\n";
 
-const schema = await json(process.stdin);
+// openapi-fetch turns the tuples of a response into arrays, which would then not be assignable to their own model.
+const schema = JSON.parse(await text(process.stdin), (_, node) =>
+  node?.prefixItems ? { type: "array", items: { anyOf: node.prefixItems } } : node,
+);
 const models = schema.components.schemas;
 const operations = Object.values(schema.paths).flatMap(Object.values);
 const bodies = operations.map((operation) => operation.requestBody);

@@ -8,6 +8,7 @@ import { queryClient } from "./api/queries";
 import { watchLanguage } from "./i18n";
 import { watchTheme } from "./lib/theme";
 import { pages } from "./routes";
+import { ErrorPage, NotFoundPage } from "./shell/ErrorPages";
 import { Layout } from "./shell/Layout";
 import { watchSignInLinks } from "./shell/session";
 import "./styles.css";
@@ -17,10 +18,14 @@ watchTheme();
 watchLanguage();
 watchChanges();
 
-const router = createBrowserRouter(
-  [{ Component: Layout, children: [{ HydrateFallback: () => null, children: pages }] }],
-  { basename: "/ui" },
-);
+const content = {
+  ErrorBoundary: ErrorPage,
+  HydrateFallback: () => null,
+  children: [...pages, { path: "*", Component: NotFoundPage }],
+};
+const router = createBrowserRouter([{ Component: Layout, ErrorBoundary: ErrorPage, children: [content] }], {
+  basename: "/ui/",
+});
 
 createRoot(document.getElementById("root") as HTMLElement).render(
   <QueryClientProvider client={queryClient}>

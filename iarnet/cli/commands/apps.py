@@ -46,7 +46,7 @@ _OptionalAppArgument = Annotated[
 _RevisionsOption = Annotated[
     bool, typer.Option("--revisions", help="List the application's revisions (rollback targets).")
 ]
-_DeploymentsOption = Annotated[bool, typer.Option("--deployments", help="List the application's deployments.")]
+_DeploymentsOption = Annotated[bool, typer.Option("--deployments", help="List the deployments of APP or of all.")]
 
 
 def import_app(
@@ -133,14 +133,11 @@ def show_status(
     Without APP, list all applications.
     """
     session = get_session(ctx)
-    if app is None and (revisions or deployments):
-        raise InvalidInput(
-            "--revisions and --deployments require an application.",
-            where="APP",
-            hint="List applications with `iarnet apps`.",
-        )
+    if app is None and revisions:
+        hint = "List applications with `iarnet apps`."
+        raise InvalidInput("--revisions requires an application.", where="APP", hint=hint)
     if app is None:
-        return list_apps(ctx)
+        return _print_deployments(session, None) if deployments else list_apps(ctx)
     if revisions:
         return _print_revisions(session, app)
     if deployments:
@@ -325,8 +322,8 @@ def _print_revisions(session: CliSession, app: str) -> None:
     return session.output.print_table(("revision", "state", "commit", "created", "components"), rows)
 
 
-def _print_deployments(session: CliSession, app: str) -> None:
-    found = session.client.get("apps", app, "deployments")
+def _print_deployments(session: CliSession, app: str | None) -> None:
+    found = session.client.get("deployments") if app is None else session.client.get("apps", app, "deployments")
     if session.output.json:
         return session.output.print_json(found)
     rows = [

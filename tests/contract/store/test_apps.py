@@ -109,6 +109,23 @@ async def test_does_not_discard_app_deployed_by_another_run(store: SqlStore) -> 
     assert await store.apps.discard(created, deployment.run_id), "its own run may discard it"
 
 
+async def test_recent_deployments_are_those_of_existing_apps(store: SqlStore, clock: ManualClock) -> None:
+    async def list_ids(**filters) -> list[str]:
+        return [each.id for each in await store.deployments.list_recent(**filters)]
+
+    for app in ("shop", "blog", "shop"):
+        clock.now += timedelta(seconds=1)
+        await store.deployments.begin(begin_input(app=app, git=GIT))
+    assert await list_ids() == ["shop.2", "blog.1", "shop.1"]
+    assert await list_ids(limit=1) == ["shop.2"]
+    assert await list_ids(statuses=["failed", "rolled-back"]) == ["shop.1"]
+    await store.apps.delete("shop")
+    assert await list_ids() == ["blog.1"]
+    clock.now += timedelta(seconds=1)
+    await store.deployments.begin(begin_input(git=GIT))
+    assert await list_ids() == ["shop.3", "blog.1"]
+
+
 async def test_delete_keeps_history_and_never_reuses_numbers(store: SqlStore, clock: ManualClock) -> None:
     deployment = await store.deployments.begin(begin_input(git=GIT))
     event = await store.events.add(AppEvent(time=clock.now, app="shop", kind="x", message="y"))

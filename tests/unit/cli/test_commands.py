@@ -406,6 +406,7 @@ def test_status_apps_plan_and_why_print_text(call):
     assert "requests" not in call("status", "idle").stdout
     assert "r1        running  cccccccccccc" in call("status", "shop", "--revisions").stdout
     assert "shop.1" in call("status", "shop", "--deployments").stdout
+    assert "shop.1" in call("status", "--deployments").stdout
     plan = call("plan", "shop", "--set", "web.replicas=2").stdout
     assert all(word in plan for word in ("r1 -> r2", "iarnet-shop-web-r2-0", "new image", "keep", "stopped first"))
     assert "No changes." in call("plan", "shop", "--set", "web.env.HOW=same").stdout

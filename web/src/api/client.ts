@@ -1,7 +1,7 @@
 import createClient from "openapi-fetch";
 import { ApiError, CONNECTION_FAILED, readError } from "./errors";
 import type { components, paths } from "./schema";
-import { token } from "./token";
+import { token, tokenRejected } from "./token";
 
 /** The API's models by name: `Schemas["AppView"]`. */
 export type Schemas = components["schemas"];
@@ -13,15 +13,18 @@ export type Schemas = components["schemas"];
  */
 export async function fetchWithToken(input: Request | string, init?: RequestInit): Promise<Response> {
   const request = new Request(input, init);
-  const sent = token.get();
-  if (!request.headers.has("Authorization")) request.headers.set("Authorization", `Bearer ${sent}`);
+  if (!request.headers.has("Authorization")) request.headers.set("Authorization", `Bearer ${token.get()}`);
   const response = await fetch(request).catch((error: unknown) => {
     if (request.signal.aborted) throw error;
     throw new ApiError({ code: CONNECTION_FAILED, detail: "The node did not respond.", where: location.host });
   });
   if (response.ok) return response;
   const error = await readError(response);
-  if (error.status === 401 && error.problem.where === "Authorization" && token.get() === sent) token.set(null);
+  const isCurrentToken = request.headers.get("Authorization") === `Bearer ${token.get()}`;
+  if (error.status === 401 && error.problem.where === "Authorization" && isCurrentToken && token.get()) {
+    tokenRejected.set(true);
+    token.set(null);
+  }
   throw error;
 }
 

@@ -1,34 +1,67 @@
-import { NavLink, Outlet } from "react-router";
+import { useEffect, useRef, useState } from "react";
+import { Outlet, useLocation, useNavigation, useNavigationType } from "react-router";
 import { Toaster } from "sonner";
+import { token } from "@/api/token";
+import { useStore } from "@/lib/store";
+import { ConnectionBanner } from "./ConnectionBanner";
 import { useT } from "./locales";
-import { NAVIGATION } from "./navigation";
+import { PhoneHeader } from "./PhoneHeader";
+import { CommandPalette } from "./palette/CommandPalette";
+import { Sidebar } from "./Sidebar";
+import { SignInPage } from "./SignInPage";
 
-/** Show the sidebar and the current page. */
+/** Show the current page with the navigation, or the sign-in page. */
 export function Layout() {
+  return useStore(token) ? <SignedInLayout /> : <SignInPage />;
+}
+
+function SignedInLayout() {
   const t = useT();
+  const [isPaletteOpen, setPaletteOpen] = useState(false);
+  const isLoading = useNavigation().state === "loading";
+  const main = usePageFocus();
   return (
     <div className="flex min-h-dvh flex-col lg:pl-56">
-      <nav
-        aria-label={t("nav.label")}
-        className="fixed inset-y-0 left-0 hidden w-56 flex-col gap-0.5 border-r bg-surface p-3 lg:flex"
+      <header className="sticky top-0 z-30">
+        <button
+          type="button"
+          onClick={() => main.current?.focus()}
+          className="fixed top-2 left-2 z-50 -translate-y-16 rounded-md bg-primary px-3 py-2 font-medium text-white focus:translate-y-0"
+        >
+          {t("nav.skip")}
+        </button>
+        <div className="fixed inset-y-0 left-0 w-56 border-r bg-surface max-lg:hidden">
+          <Sidebar onSearch={() => setPaletteOpen(true)} />
+        </div>
+        <PhoneHeader onSearch={() => setPaletteOpen(true)} />
+        <ConnectionBanner />
+        {isLoading && <div className="fixed inset-x-0 top-0 h-0.5 animate-pulse bg-primary" />}
+      </header>
+      <main
+        ref={main}
+        tabIndex={-1}
+        className="mx-auto flex w-full max-w-[100rem] flex-1 flex-col p-4 outline-none lg:px-8 lg:py-6"
       >
-        {NAVIGATION.map(({ name, to, icon: Icon }) => (
-          <NavLink
-            key={to}
-            to={to}
-            end={to === "/"}
-            className="flex h-8 items-center gap-2.5 rounded-md px-2 font-medium text-muted aria-[current=page]:bg-subtle aria-[current=page]:text-fg"
-          >
-            <Icon className="size-4" />
-            {t(`nav.${name}`)}
-          </NavLink>
-        ))}
-      </nav>
-      <main className="mx-auto flex w-full max-w-[90rem] flex-1 flex-col p-4 lg:px-8 lg:py-6">
         <Outlet />
         <div id="overlays" />
       </main>
-      <Toaster />
+      <CommandPalette open={isPaletteOpen} onOpenChange={setPaletteOpen} />
+      <Toaster containerAriaLabel={t("notifications")} className="pointer-events-auto" />
     </div>
   );
+}
+
+/** After a navigation, scroll to the top and move focus to the content, unless it is already there. */
+function usePageFocus() {
+  const main = useRef<HTMLElement>(null);
+  const { pathname } = useLocation();
+  const isHistoryStep = useNavigationType() === "POP";
+  const shown = useRef(pathname);
+  useEffect(() => {
+    if (shown.current === pathname) return;
+    shown.current = pathname;
+    if (!isHistoryStep) window.scrollTo(0, 0);
+    if (!main.current?.contains(document.activeElement)) main.current?.focus({ preventScroll: true });
+  }, [pathname, isHistoryStep]);
+  return main;
 }

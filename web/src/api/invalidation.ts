@@ -1,0 +1,40 @@
+import type { Query, QueryClient, QueryKey } from "@tanstack/react-query";
+
+/** A message of `WS /api/v1/changes`. OpenAPI cannot describe WebSocket messages. */
+export interface ChangeMessage {
+  reset?: boolean;
+  changes?: { kind: "app" | "provider" | "peer"; name: string }[];
+}
+
+const LIVE_KEYS: readonly unknown[] = ["node", "apps", "app", "providers", "peers"];
+const LIST_KEYS = { app: "apps", provider: "providers", peer: "peers" };
+
+/** Return whether a message makes the query with this key stale. */
+export function isAffected(key: QueryKey, message: ChangeMessage): boolean {
+  if (message.reset) return LIVE_KEYS.includes(key[0]);
+  return (message.changes ?? []).some(
+    ({ kind, name }) => key[0] === LIST_KEYS[kind] || (kind === "app" && key[0] === "app" && key[1] === name),
+  );
+}
+
+/**
+ * Return a function that refetches the queries that a message affects.
+ *
+ * A request in flight may predate the change, so it is repeated once it ends. Canceling it instead would show nothing
+ * for as long as changes arrive faster than responses.
+ */
+export function createInvalidator(client: QueryClient): (message: ChangeMessage) => void {
+  const outdated = new WeakSet<Query>();
+  const invalidate = (query: Query) => {
+    if (query.state.fetchStatus === "fetching") outdated.add(query);
+    else void client.invalidateQueries({ queryKey: query.queryKey, exact: true });
+  };
+  client.getQueryCache().subscribe(({ query }) => {
+    if (query.state.fetchStatus === "idle" && outdated.delete(query)) setTimeout(() => invalidate(query));
+  });
+  return (message) => {
+    for (const query of client.getQueryCache().getAll()) {
+      if (isAffected(query.queryKey, message) || (message.reset && query.state.status === "error")) invalidate(query);
+    }
+  };
+}

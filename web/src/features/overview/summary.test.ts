@@ -1,0 +1,28 @@
+import { expect, test } from "vitest";
+import type { Schemas } from "@/api/client";
+import { countNodes, listIssues, sumCapacity } from "./summary";
+
+function peer(name: string, status: string, verified = true) {
+  return { info: { name }, status, verified, problem: "" } as Schemas["Peer"];
+}
+
+function provider(name: string, status: string, cores: number) {
+  const capacity = { total: { cpu_millis: cores * 1000 }, used: { cpu_millis: 500 } };
+  const health = { problem: status === "active" ? "" : "Timed out." };
+  return { info: { name }, status, capacity, reserved: { cpu_millis: 100 }, health } as Schemas["ProviderState"];
+}
+
+const PEERS = [peer("a", "alive"), peer("b", "dead"), peer("c", "left"), peer("stranger", "dead", false)];
+const PROVIDERS = [provider("local", "active", 2), provider("rack", "active", 8), provider("gone", "unreachable", 64)];
+
+test("capacity excludes unreachable providers", () => {
+  expect(sumCapacity(PROVIDERS, "cpu_millis")).toEqual({ total: 10_000, used: 1000, reserved: 200 });
+});
+
+test("nodes that left or never joined are not missed", () => {
+  expect(countNodes(PEERS)).toEqual({ total: 3, alive: 2 });
+  expect(listIssues(PEERS, PROVIDERS, []).map(({ name, reason }) => [name, reason])).toEqual([
+    ["b", ""],
+    ["gone", "Timed out."],
+  ]);
+});

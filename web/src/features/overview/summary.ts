@@ -1,0 +1,83 @@
+import type { Schemas } from "@/api/client";
+
+type Provider = Schemas["ProviderState"];
+type Peer = Schemas["Peer"];
+
+export type ResourceName = keyof Schemas["Resources"];
+
+/** Something that needs an operator. `reason` is the node's explanation, if it has one. */
+export interface Issue {
+  kind: "app" | "provider" | "peer";
+  name: string;
+  status: Schemas["AppView"]["status"] | Provider["status"] | Peer["status"];
+  reason: string;
+  to: string;
+}
+
+/** Sum one resource over the active providers, in the API's units. */
+export function sumCapacity(providers: readonly Provider[], resource: ResourceName) {
+  const active = providers.filter((provider) => provider.status === "active");
+  const sum = (read: (provider: Provider) => Schemas["Resources"]) =>
+    active.reduce((total, provider) => total + read(provider)[resource], 0);
+  return {
+    total: sum((each) => each.capacity.total),
+    used: sum((each) => each.capacity.used),
+    reserved: sum((each) => each.reserved),
+  };
+}
+
+/** Count this node and the members that are expected to run, and those of them that are alive. */
+export function countNodes(peers: readonly Peer[]) {
+  const members = peers.filter((peer) => peer.verified && peer.status !== "left" && peer.status !== "revoked");
+  return { total: members.length + 1, alive: members.filter((peer) => peer.status === "alive").length + 1 };
+}
+
+/** List the failing members, providers and applications. Causes come before their likely effects. */
+export function listIssues(
+  peers: readonly Peer[],
+  providers: readonly Provider[],
+  apps: readonly Schemas["AppView"][],
+): Issue[] {
+  return [
+    ...peers
+      .filter((peer) => peer.verified && (peer.status === "suspect" || peer.status === "dead" || peer.problem))
+      .map(
+        ({ info, status, problem }): Issue => ({
+          kind: "peer",
+          name: info.name,
+          status,
+          reason: problem,
+          to: "/network",
+        }),
+      ),
+    ...providers
+      .filter((provider) => provider.status === "unreachable")
+      .map(
+        ({ info, status, health }): Issue => ({
+          kind: "provider",
+          name: info.name,
+          status,
+          reason: health.problem,
+          to: "/resources",
+        }),
+      ),
+    ...apps
+      .filter((app) => app.status === "failed" || app.status === "degraded")
+      .map(
+        ({ name, status, deployment }): Issue => ({
+          kind: "app",
+          name,
+          status,
+          reason: deployment?.failure?.message ?? "",
+          to: `/apps/${name}`,
+        }),
+      ),
+  ];
+}
+
+/** Count the components of a running deployment, and those that need no more work. */
+export function measureProgress(deployment: Schemas["Deployment"]) {
+  const components = deployment.progress?.components ?? [];
+  const done = components.filter(({ phase }) => ["healthy", "completed", "kept", "removed"].includes(phase));
+  return { done: done.length, total: components.length };
+}

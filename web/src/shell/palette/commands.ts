@@ -1,0 +1,107 @@
+import { Box, CornerDownRight, Languages, LogOut, Play, Plus, Rocket, RotateCw, Square, SunMoon } from "lucide-react";
+import { useMatch, useNavigate } from "react-router";
+import type { Schemas } from "@/api/client";
+import { type Action, getRunAction, isActive, isChanging } from "@/features/app/lifecycle";
+import { useT as useAppT } from "@/features/app/locales";
+import { en as appMessages } from "@/features/app/locales/en";
+import { languageChoice } from "@/i18n";
+import { themeChoice } from "@/lib/theme";
+import { useT } from "../locales";
+import { NAVIGATION } from "../navigation";
+import { LANGUAGES } from "../Preferences";
+import { signOut } from "../session";
+import { type Command, searchCommands } from "./search";
+
+type App = Schemas["AppView"];
+
+/** An action on an application that awaits the user's confirmation. */
+export interface PendingAction {
+  action: Action;
+  app: string;
+}
+
+const MAX_PER_GROUP = 8;
+const TABS = Object.keys(appMessages.tab).filter((tab) => tab !== "overview") as (keyof typeof appMessages.tab)[];
+const ACTION_ICONS = { deploy: Rocket, start: Play, restart: RotateCw, stop: Square };
+const SHORTCUTS = [
+  { name: "import", to: "/import" },
+  { name: "addResource", to: "/resources?dialog=add" },
+  { name: "addPeer", to: "/network?dialog=add" },
+  { name: "createToken", to: "/network?dialog=token" },
+] as const;
+
+/** Return the groups of commands that match `search`. Without a search, only the open application's are offered. */
+export function useCommandGroups(search: string, apps: readonly App[], confirm: (pending: PendingAction) => void) {
+  const t = useT();
+  const appT = useAppT();
+  const navigate = useNavigate();
+  const current = useMatch("/apps/:app/*")?.params.app;
+  const subjects = [
+    ...apps.filter(({ name }) => name === current),
+    ...apps.filter(({ name }) => search.trim() && name !== current),
+  ];
+  const link = (to: string) => ({ id: to, run: () => navigate(to) });
+
+  const groups: Record<"apps" | "pages" | "actions" | "preferences", Command[]> = {
+    apps: apps.map(({ name, title }) => ({
+      ...link(`/apps/${name}`),
+      label: name,
+      detail: title === name ? "" : title,
+      icon: Box,
+    })),
+    pages: [
+      ...NAVIGATION.map(({ name, to, icon }) => ({ ...link(to), label: t(`nav.${name}`), keywords: name, icon })),
+      ...TABS.flatMap((tab) => {
+        const shared = { label: appT(`tab.${tab}`), keywords: tab, icon: CornerDownRight };
+        return subjects.map(({ name }) => ({ ...link(`/apps/${name}/${tab}`), ...shared, detail: name }));
+      }),
+    ],
+    actions: [
+      ...subjects.flatMap((app) =>
+        listActions(app).map((action) => ({
+          id: `${action} ${app.name}`,
+          label: appT(`action.${action}.label`),
+          detail: app.name,
+          keywords: action,
+          icon: ACTION_ICONS[action],
+          run: () => confirm({ action, app: app.name }),
+        })),
+      ),
+      ...SHORTCUTS.map(({ name, to }) => ({
+        ...link(to),
+        id: name,
+        label: t(`palette.${name}`),
+        keywords: name,
+        icon: Plus,
+      })),
+    ],
+    preferences: [
+      ...(["light", "dark", "system"] as const).map((theme) => ({
+        id: theme,
+        label: t(`theme.${theme}`),
+        detail: t("theme.label"),
+        keywords: `theme ${theme}`,
+        icon: SunMoon,
+        run: () => themeChoice.set(theme === "system" ? null : theme),
+      })),
+      ...LANGUAGES.map(({ value, label }) => ({
+        id: value,
+        label,
+        detail: t("language.label"),
+        keywords: value === "zh" ? "language chinese" : "language 英文",
+        icon: Languages,
+        run: () => languageChoice.set(value),
+      })),
+      { id: "signOut", label: t("signOut"), keywords: "sign out log out", icon: LogOut, run: signOut },
+    ],
+  };
+  return (["apps", "pages", "actions", "preferences"] as const)
+    .map((name) => ({ name, commands: searchCommands(groups[name], search).slice(0, MAX_PER_GROUP) }))
+    .filter(({ commands }) => commands.length > 0);
+}
+
+function listActions(app: App): (keyof typeof ACTION_ICONS)[] {
+  if (isChanging(app)) return [];
+  if (isActive(app)) return ["deploy", "restart", "stop"];
+  return getRunAction(app) === "start" ? ["start", "deploy"] : ["deploy"];
+}
