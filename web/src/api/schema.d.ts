@@ -862,6 +862,26 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/v1/deployments": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List the deployments of all applications
+         * @description Return the deployments of all existing applications, most recently started first.
+         */
+        get: operations["listRecentDeployments"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/v1/deployments/{deployment_id}": {
         parameters: {
             query?: never;
@@ -3448,10 +3468,7 @@ export interface components {
              * Overlay
              * @default []
              */
-            overlay: [
-                string,
-                string
-            ][];
+            overlay: (string)[][];
         };
         /**
          * CaCertificateView
@@ -7694,10 +7711,7 @@ export interface components {
              */
             builds: boolean;
             /** Host Port Range */
-            host_port_range: [
-                number,
-                number
-            ] | null;
+            host_port_range: (number)[] | null;
             /**
              * Lowest Port
              * @default 1
@@ -11438,6 +11452,38 @@ export interface operations {
             path: {
                 app: string;
             };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["DeploymentList"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    listRecentDeployments: {
+        parameters: {
+            query?: {
+                /** @description Repeat it to match any of several. */
+                status?: ("running" | "succeeded" | "failed" | "rolled-back" | "cancelled")[];
+                limit?: number;
+            };
+            header?: never;
+            path?: never;
             cookie?: never;
         };
         requestBody?: never;
