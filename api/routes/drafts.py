@@ -61,13 +61,14 @@ class UnsetVariable(Value):
 class Draft(Value):
     """The components that a deployment without a fetch would run.
 
-    `overrides` includes those of the request. `removed` lists the components that overrides remove. The draft cannot
-    be deployed while it has `missing` variables or `problems`.
+    `overrides` includes those of the request. `detected_edges` are the dependencies without overrides, and `removed`
+    lists the components that overrides remove. The draft cannot be deployed while it has `missing` variables or `problems`.
     """
 
     source: SourceSnapshot
     components: tuple[Component, ...]
     edges: tuple[Edge, ...]
+    detected_edges: tuple[Edge, ...]
     removed: tuple[str, ...]
     evidence: tuple[Evidence, ...]
     warnings: tuple[AnalysisWarning, ...]
@@ -134,6 +135,7 @@ async def preview_draft(
         source=source,
         components=analysis.components,
         edges=analysis.edges,
+        detected_edges=detected.edges,
         removed=tuple(component.name for component in detected.components if component.name not in names),
         evidence=analysis.evidence,
         warnings=analysis.warnings,
