@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 from datetime import datetime
-from typing import Any
+from typing import Any, get_args
 
 from sqlalchemy import Connection, Result, Row, bindparam, exists, func, select, update
 
@@ -108,9 +108,9 @@ class SqlDeploymentRepository:
     ) -> Sequence[Deployment]:
         """Read the newest deployments of all apps, except those of a deleted app that had the same name."""
         is_current = exists().where(apps.c.name == deployments.c.app, apps.c.created_at <= deployments.c.started_at)
-        query = _DEPLOYMENTS.where(is_current).order_by(deployments.c.started_at.desc(), deployments.c.number.desc())
-        if statuses:
-            query = query.where(deployments.c.status.in_(statuses))
+        # Naming every status lets the database use the index, which starts with the status.
+        has_status = deployments.c.status.in_(statuses or get_args(DeploymentStatus))
+        query = _DEPLOYMENTS.where(has_status, is_current).order_by(deployments.c.started_at.desc())
         return await self._database.read(lambda c: [_row_to_deployment(row) for row in c.execute(query.limit(limit))])
 
     async def get_last_successful_epoch(self, app: str) -> int:

@@ -98,7 +98,7 @@ deployments = Table(
     Column("workflow_id", Text, nullable=False),
     Column("run_id", Text, nullable=False, unique=True),
     Column("node", Text, nullable=False),
-    Column("status", Text, nullable=False, index=True),
+    Column("status", Text, nullable=False),
     Column("revision", Integer, nullable=False),
     Column("previous_revision", Integer, nullable=False),
     Column("progress", JsonDocument(DeploymentProgress)),
@@ -110,6 +110,7 @@ deployments = Table(
     Column("request", JsonDocument(ChangeRequest)),
     Column("actor", Text, nullable=False, server_default=text("'unknown'")),
     UniqueConstraint("app", "number"),
+    Index("ix_deployments_status_started_at", "status", "started_at"),
 )
 
 events = Table(

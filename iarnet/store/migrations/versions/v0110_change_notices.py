@@ -47,7 +47,7 @@ _SOURCES = (
 
 def upgrade() -> None:
     """Create the `change_log` table, the triggers, and an index of deployments by status."""
-    op.create_index("ix_deployments_status", "deployments", ["status"])
+    op.create_index("ix_deployments_status_started_at", "deployments", ["status", "started_at"])
     op.create_table(
         "change_log",
         sa.Column("id", sa.Integer, primary_key=True),

@@ -8,6 +8,7 @@ import { HealthCard } from "./HealthCard";
 import { useT } from "./locales";
 import { appsQuery } from "./queries";
 import { Tiles } from "./Tiles";
+import { UsageCard } from "./UsageCard";
 
 /** Show the health of the network, its capacity, and the latest deployments and failures. */
 export default function OverviewPage() {
@@ -42,6 +43,7 @@ export default function OverviewPage() {
         {!isEmpty && <DeploymentsCard />}
         {!isEmpty && <FailuresCard />}
       </div>
+      <UsageCard />
     </Page>
   );
 }

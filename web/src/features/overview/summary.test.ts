@@ -26,3 +26,7 @@ test("nodes that left or never joined are not missed", () => {
     ["gone", "Timed out."],
   ]);
 });
+
+test("usage never exceeds the share that applications may use", () => {
+  expect(sumCapacity([provider("small", "active", 0.25)], "cpu_millis")).toMatchObject({ total: 250, used: 250 });
+});

@@ -16,14 +16,14 @@ export interface Issue {
 
 /** Sum one resource over the active providers, in the API's units. */
 export function sumCapacity(providers: readonly Provider[], resource: ResourceName) {
-  const active = providers.filter((provider) => provider.status === "active");
-  const sum = (read: (provider: Provider) => Schemas["Resources"]) =>
-    active.reduce((total, provider) => total + read(provider)[resource], 0);
-  return {
-    total: sum((each) => each.capacity.total),
-    used: sum((each) => each.capacity.used),
-    reserved: sum((each) => each.reserved),
-  };
+  const sum = { total: 0, used: 0, reserved: 0 };
+  for (const { capacity, reserved } of providers.filter((provider) => provider.status === "active")) {
+    sum.total += capacity.total[resource];
+    // The total excludes the system reserve, which a busy machine uses too.
+    sum.used += Math.min(capacity.used[resource], capacity.total[resource]);
+    sum.reserved += reserved[resource];
+  }
+  return sum;
 }
 
 /** Count this node and the members that are expected to run, and those of them that are alive. */
@@ -58,7 +58,7 @@ export function listIssues(
           name: info.name,
           status,
           reason: health.problem,
-          to: "/resources",
+          to: `/resources?resource=${info.id}`,
         }),
       ),
     ...apps

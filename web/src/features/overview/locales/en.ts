@@ -26,11 +26,12 @@ export const en = {
     memory_bytes: "Memory",
     storage_bytes: "Disk",
     gpu_millis: "GPU",
-    used: "{{used}} of {{total}}",
+    used: "{{used}} / {{total}}",
     reserved: "{{reserved}} reserved",
     empty: "No active resource",
     emptyHint: "Start Docker on this machine, or add a Docker engine or a Kubernetes cluster.",
   },
+  usage: { title: "Usage", resource: "Resource" },
   health: {
     title: "Health",
     link: "View status",

@@ -31,6 +31,7 @@ export const zh: Translation<typeof en> = {
     empty: "没有可用资源",
     emptyHint: "请在本机启动 Docker，或添加 Docker 引擎或 Kubernetes 集群。",
   },
+  usage: { title: "用量", resource: "资源" },
   health: {
     title: "健康状况",
     link: "查看状态",

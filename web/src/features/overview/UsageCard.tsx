@@ -1,0 +1,47 @@
+import { useQuery } from "@tanstack/react-query";
+import { lazy, Suspense } from "react";
+import { Card, CardBody, CardHeader, Select, Skeleton } from "@/components";
+import { useQueryParam } from "@/lib/hooks";
+import { useT } from "./locales";
+import { providersQuery } from "./queries";
+
+const Chart = lazy(async () => ({ default: (await import("@/components/chart")).ProviderUsageChart }));
+
+/** Show the usage history of one provider, by default this node's own. */
+export function UsageCard() {
+  const t = useT();
+  const [chosen, setChosen] = useQueryParam("resource");
+  const providers = (useQuery(providersQuery).data ?? [])
+    .filter((each) => !each.is_advertised)
+    .map((each) => each.info);
+  const provider =
+    providers.find(({ id }) => id === chosen) ?? providers.find(({ origin }) => origin === "internal") ?? providers[0];
+  if (!provider) return null;
+  const choice =
+    providers.length === 1 ? (
+      <span className="text-[13px] text-muted">{provider.name}</span>
+    ) : (
+      <Select
+        aria-label={t("usage.resource")}
+        value={provider.id}
+        onChange={(event) => setChosen(event.target.value)}
+        className="max-w-56"
+      >
+        {providers.map(({ id, name }) => (
+          <option key={id} value={id}>
+            {name}
+          </option>
+        ))}
+      </Select>
+    );
+  return (
+    <Card role="region" aria-label={t("usage.title")}>
+      <CardHeader title={t("usage.title")} actions={choice} />
+      <CardBody>
+        <Suspense fallback={<Skeleton className="h-60" />}>
+          <Chart providerId={provider.id} />
+        </Suspense>
+      </CardBody>
+    </Card>
+  );
+}
