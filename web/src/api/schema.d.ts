@@ -5659,8 +5659,8 @@ export interface components {
          * Draft
          * @description The components that a deployment without a fetch would run.
          *
-         *     `overrides` includes those of the request. `removed` lists the components that overrides remove. The draft cannot
-         *     be deployed while it has `missing` variables or `problems`.
+         *     `overrides` includes those of the request. `detected_edges` are the dependencies without overrides, and `removed`
+         *     lists the components that overrides remove. The draft cannot be deployed while it has `missing` variables or `problems`.
          */
         Draft: {
             source: components["schemas"]["SourceSnapshot"];
@@ -5668,6 +5668,8 @@ export interface components {
             components: components["schemas"]["Component"][];
             /** Edges */
             edges: components["schemas"]["Edge"][];
+            /** Detected Edges */
+            detected_edges: components["schemas"]["Edge"][];
             /** Removed */
             removed: string[];
             /** Evidence */
