@@ -11,6 +11,7 @@ export * from "./Meter";
 export * from "./Page";
 export * from "./Problem";
 export * from "./RelativeTime";
+export * from "./SidePanel";
 export * from "./States";
 export * from "./StatusBadge";
 export * from "./Table";

@@ -1,0 +1,59 @@
+import { queryOptions, useMutation } from "@tanstack/react-query";
+import { api, type Schemas, unwrap } from "@/api/client";
+import { queryClient } from "@/api/queries";
+import { toast } from "@/components";
+import { useT } from "./locales";
+
+export type Resource = Schemas["ComputeResource"];
+
+/** All providers. They are polled because their usage changes without a notice. */
+export const resourcesQuery = queryOptions({
+  queryKey: ["providers", "resources"],
+  queryFn: async () => (await unwrap(api.GET("/api/resources"))).resources,
+  refetchInterval: 10_000,
+});
+
+/** The instances of each component on each provider. */
+export const workloadsQuery = queryOptions({
+  queryKey: ["apps", "workloads"],
+  queryFn: async () => (await unwrap(api.GET("/api/v1/workloads"))).workloads,
+});
+
+/** Load the providers again, and resolve when they are current. */
+export function reloadResources(): Promise<void> {
+  return queryClient.invalidateQueries({ queryKey: ["providers"] });
+}
+
+/** Return the request options that select a provider. */
+export function selectProvider(id: string) {
+  return { params: { path: { provider_id: id } } };
+}
+
+/** Return a mutation that measures providers now, and reports each one that fails or is not connected. */
+export function useRefresh() {
+  const t = useT();
+  return useMutation({
+    mutationFn: (ids: readonly string[]) => Promise.all(ids.map(refreshResource)),
+    async onSuccess(results) {
+      await reloadResources();
+      const count = results.filter(Boolean).length;
+      if (count) toast.success(t("refreshed", { count }));
+    },
+  });
+}
+
+/** Return why a resource is not connected, in the form that `Problem` shows. */
+export function describeProblem({ id, problem, hint }: Pick<Resource, "id" | "problem" | "hint">) {
+  return { code: "ProviderUnavailable", message: problem, hint, where: id };
+}
+
+async function refreshResource(id: string): Promise<boolean> {
+  try {
+    const resource = await unwrap(api.POST("/api/v1/providers/{provider_id}/refresh", selectProvider(id)));
+    if (resource.status === "connected") return true;
+    toast.error(describeProblem(resource));
+  } catch (error) {
+    toast.error(error);
+  }
+  return false;
+}

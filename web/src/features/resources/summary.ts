@@ -1,0 +1,32 @@
+import type { Schemas } from "@/api/client";
+import { formatBytes, formatCores, formatNumber } from "@/lib/format";
+
+type Resource = Schemas["ComputeResource"];
+
+/** What a resource offers. The API counts cores, GiB and devices. */
+export type AmountKind = Resource["unmeasured"][number];
+
+/** Add up an amount over the connected resources. */
+export function sumAmount(resources: readonly Resource[], kind: AmountKind): { total: number; used: number } {
+  const amounts = resources.filter((each) => each.status === "connected").map((each) => each[kind]);
+  return {
+    total: amounts.reduce((sum, each) => sum + (each?.total ?? 0), 0),
+    used: amounts.reduce((sum, each) => sum + (each?.used ?? 0), 0),
+  };
+}
+
+/** Format an amount with its unit. */
+export function formatAmount(kind: AmountKind, value: number): string {
+  if (kind === "cpu") return formatCores(value);
+  return kind === "gpu" ? formatNumber(value) : formatBytes(value * 2 ** 30);
+}
+
+/** Return the resources that contain every word of `search`. `status` is `online`, `offline`, or else any. */
+export function filterResources(resources: readonly Resource[], search: string, status: string): Resource[] {
+  const words = search.toLowerCase().split(/\s+/);
+  return resources.filter((each) => {
+    const text = [each.id, each.name, each.type, each.url, each.location, each.description, ...each.tags].join(" ");
+    const excluded = each.status === "connected" ? "offline" : "online";
+    return status !== excluded && words.every((word) => text.toLowerCase().includes(word));
+  });
+}
