@@ -1,3 +1,146 @@
+import { Ellipsis, KeyRound, LogIn, LogOut, Network, Plus } from "lucide-react";
+import {
+  Button,
+  Card,
+  CardHeader,
+  DropdownMenu,
+  EmptyState,
+  MenuItem,
+  Page,
+  PageHeader,
+  Problem,
+  QueryState,
+  Skeleton,
+} from "@/components";
+import { cn } from "@/lib/cn";
+import { useQueryParam } from "@/lib/hooks";
+import { CreateTokenDialog } from "./CreateTokenDialog";
+import { EventsCard } from "./EventsCard";
+import { useT } from "./locales";
+import { CreateNetworkDialog, JoinNetworkDialog, LeaveNetworkDialog } from "./MembershipDialogs";
+import { NetworkMap } from "./NetworkMap";
+import { NetworkTiles } from "./NetworkTiles";
+import { NodePanel } from "./NodePanel";
+import { NodeTable } from "./NodeTable";
+import type { NetworkNode } from "./nodes";
+import { AddPeerDialog } from "./PeerDialogs";
+import { useNetwork } from "./queries";
+import { TokensCard } from "./TokensCard";
+
+/** Show the network. `?node=ID` opens a node's details, and `?dialog=` one of the dialogs. */
 export default function NetworkPage() {
-  return null;
+  const t = useT();
+  const { query, nodes } = useNetwork();
+  const [openId, setOpenId] = useQueryParam("node");
+  const [dialog, setDialog] = useQueryParam("dialog");
+  const role = query.data?.membership.role;
+  const opened = nodes.find(({ id }) => id === openId);
+  const select = ({ id }: NetworkNode) => setOpenId(id);
+  const close = () => setDialog("");
+  return (
+    <Page>
+      <PageHeader
+        title={t("title")}
+        description={t("subtitle")}
+        actions={role && <HeaderActions role={role} onOpen={setDialog} />}
+      />
+      <QueryState query={query} loading={<Skeleton className="h-96" />}>
+        {({ membership, added_addresses }) => (
+          <>
+            {membership.problems.map((problem) => (
+              <Problem key={problem.message} error={problem} />
+            ))}
+            {role === "none" ? <StartCard onOpen={setDialog} /> : <NetworkTiles nodes={nodes} />}
+            <Card>
+              <CardHeader title={t("map.title")} description={t("map.description")} actions={<Legend />} />
+              <NetworkMap onSelect={select} className="border-b" />
+              <NodeTable nodes={nodes} onSelect={select} />
+            </Card>
+            <div className={cn("grid grid-cols-1 items-start gap-4", role === "admin" && "lg:grid-cols-[3fr_2fr]")}>
+              <EventsCard />
+              {role === "admin" && <TokensCard />}
+            </div>
+            {opened && (
+              <NodePanel
+                key={opened.id}
+                node={opened}
+                membership={membership}
+                hasAddedAddresses={added_addresses.length > 0}
+                onClose={() => setOpenId("")}
+              />
+            )}
+          </>
+        )}
+      </QueryState>
+      {dialog === "add" && <AddPeerDialog onClose={close} />}
+      {dialog === "token" && <CreateTokenDialog onClose={close} />}
+      {dialog === "create" && <CreateNetworkDialog onClose={close} />}
+      {dialog === "join" && <JoinNetworkDialog onClose={close} />}
+      {dialog === "leave" && <LeaveNetworkDialog isAdmin={role === "admin"} onClose={close} />}
+    </Page>
+  );
+}
+
+function HeaderActions({ role, onOpen }: { role: NetworkNode["role"]; onOpen: (dialog: string) => void }) {
+  const t = useT();
+  const menuButton = (
+    <Button aria-label={t("more")} className="w-8 px-0">
+      <Ellipsis />
+    </Button>
+  );
+  return (
+    <>
+      <Button onClick={() => onOpen("add")}>
+        <Plus />
+        {t("add.action")}
+      </Button>
+      {role === "admin" && (
+        <Button variant="primary" onClick={() => onOpen("token")}>
+          <KeyRound />
+          {t("tokens.create")}
+        </Button>
+      )}
+      {role !== "none" && (
+        <DropdownMenu trigger={menuButton}>
+          <MenuItem destructive onSelect={() => onOpen("leave")}>
+            <LogOut />
+            {t("leave.action")}
+          </MenuItem>
+        </DropdownMenu>
+      )}
+    </>
+  );
+}
+
+function StartCard({ onOpen }: { onOpen: (dialog: string) => void }) {
+  const t = useT();
+  const actions = (
+    <>
+      <Button variant="primary" onClick={() => onOpen("create")}>
+        <Plus />
+        {t("create.action")}
+      </Button>
+      <Button onClick={() => onOpen("join")}>
+        <LogIn />
+        {t("join.action")}
+      </Button>
+    </>
+  );
+  return (
+    <Card>
+      <EmptyState icon={Network} title={t("start.title")} description={t("start.description")} action={actions} />
+    </Card>
+  );
+}
+
+function Legend() {
+  const t = useT();
+  return (
+    <div className="flex items-center gap-2 text-xs text-muted">
+      <span className="w-5 border-t-2 border-success" />
+      {t("map.connected")}
+      <span className="ml-2 w-5 border-t-2 border-dashed border-muted" />
+      {t("map.indirect")}
+    </div>
+  );
 }

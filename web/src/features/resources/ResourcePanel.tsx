@@ -13,6 +13,7 @@ import {
   SidePanel,
   StatusBadge,
 } from "@/components";
+import { ProviderUsageChart } from "@/components/chart";
 import { formatDuration } from "@/lib/format";
 import { AmountMeter } from "./AmountMeter";
 import { useT } from "./locales";
@@ -76,6 +77,9 @@ export function ResourcePanel({ resource, onClose, onEdit, onDelete }: ResourceP
       </PanelSection>
       <PanelSection title={t("panel.workloads")}>
         <WorkloadList providerIds={[id]} />
+      </PanelSection>
+      <PanelSection title={t("panel.history")}>
+        <ProviderUsageChart providerId={id} />
       </PanelSection>
       <PanelSection title={t("details")}>
         <ResourceFacts resource={resource} />

@@ -13,18 +13,18 @@ import { ResourceList } from "./ResourceList";
 import { ResourcePanel } from "./ResourcePanel";
 import { formatAmount, sumAmount } from "./summary";
 
-/** Show all providers. `?resource=ID` opens one's details, and `?add=1` the dialog that adds one. */
+/** Show all providers. `?resource=ID` opens one's details, and `?dialog=add` the dialog that adds one. */
 export default function ResourcesPage() {
   const t = useT();
   const query = useQuery(resourcesQuery);
   const [openId, setOpenId] = useQueryParam("resource");
-  const [adding, setAdding] = useQueryParam("add");
+  const [dialog, setDialog] = useQueryParam("dialog");
   const [edited, setEdited] = useState<Resource>();
   const [deleted, setDeleted] = useState<Resource[]>();
   const opened = query.data?.find(({ id }) => id === openId);
   const actions = { onEdit: setEdited, onDelete: (resource: Resource) => setDeleted([resource]) };
   const addButton = (variant: "primary" | "secondary") => (
-    <Button variant={variant} onClick={() => setAdding("1")}>
+    <Button variant={variant} onClick={() => setDialog("add")}>
       <Plus />
       {t("add")}
     </Button>
@@ -56,7 +56,7 @@ export default function ResourcesPage() {
         </QueryState>
       </Card>
       {opened && <ResourcePanel key={opened.id} resource={opened} onClose={() => setOpenId("")} {...actions} />}
-      {adding && <AddResourceDialog onClose={() => setAdding("")} />}
+      {dialog === "add" && <AddResourceDialog onClose={() => setDialog("")} />}
       {edited && <EditResourceDialog resource={edited} onClose={() => setEdited(undefined)} />}
       {deleted && <DeleteResourcesDialog resources={deleted} onClose={() => setDeleted(undefined)} />}
     </Page>

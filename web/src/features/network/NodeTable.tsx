@@ -1,0 +1,77 @@
+import { Badge, InlineCode, RelativeTime, StatusBadge, Table, Td, Th } from "@/components";
+import { formatBytes, formatCores } from "@/lib/format";
+import { formatAmount, sumAmount } from "../resources/summary";
+import { useT } from "./locales";
+import { formatLatency, type NetworkNode } from "./nodes";
+
+const MAX_APPS = 3;
+
+/** List the nodes with the same facts as the map. */
+export function NodeTable(props: { nodes: readonly NetworkNode[]; onSelect: (node: NetworkNode) => void }) {
+  const t = useT();
+  return (
+    <Table label={t("node.list")}>
+      <thead>
+        <tr>
+          <Th>{t("node.name")}</Th>
+          <Th>{t("node.status")}</Th>
+          <Th className="max-md:hidden">{t("node.role")}</Th>
+          <Th className="text-right">{t("node.latency")}</Th>
+          <Th className="max-lg:hidden">{t("node.capacity")}</Th>
+          <Th className="max-md:hidden">{t("node.apps")}</Th>
+          <Th className="max-lg:hidden">{t("node.seen")}</Th>
+        </tr>
+      </thead>
+      <tbody>
+        {props.nodes.map((node) => {
+          const apps = [...node.apps, ...node.guests];
+          return (
+            <tr key={node.id}>
+              <Td className="max-w-sm wrap-anywhere">
+                <button
+                  type="button"
+                  className="mr-2 text-left font-medium hover:underline"
+                  onClick={() => props.onSelect(node)}
+                >
+                  {node.name}
+                </button>
+                {!node.peer && <Badge tone="accent">{t("thisNode")}</Badge>}
+                <p className="text-xs text-muted">{node.address}</p>
+                {node.peer?.problem && (
+                  <p className="mt-1 text-xs text-danger">
+                    <InlineCode text={node.peer.problem} />
+                  </p>
+                )}
+              </Td>
+              <Td>
+                <span className="flex flex-wrap gap-1">
+                  <StatusBadge status={node.status} />
+                  {node.peer?.verified === false && <StatusBadge status="unverified" />}
+                </span>
+              </Td>
+              <Td className="whitespace-nowrap max-md:hidden">{t(`roles.${node.role}`)}</Td>
+              <Td className="whitespace-nowrap text-right">{formatLatency(node.latency)}</Td>
+              <Td className="whitespace-nowrap max-lg:hidden">{describeCapacity(node)}</Td>
+              <Td className="max-md:hidden">
+                {apps.slice(0, MAX_APPS).join(", ") || "—"}
+                {apps.length > MAX_APPS && <span className="text-muted"> +{apps.length - MAX_APPS}</span>}
+              </Td>
+              <Td className="text-muted max-lg:hidden">
+                <RelativeTime time={node.peer?.last_seen} />
+              </Td>
+            </tr>
+          );
+        })}
+      </tbody>
+    </Table>
+  );
+}
+
+function describeCapacity({ peer, resources }: NetworkNode): string {
+  if (peer) {
+    const { cpu_millis, memory_bytes } = peer.info.resources;
+    return cpu_millis ? `${formatCores(cpu_millis / 1000)} · ${formatBytes(memory_bytes)}` : "—";
+  }
+  const [cpu, memory] = [sumAmount(resources, "cpu").total, sumAmount(resources, "memory").total];
+  return cpu ? `${formatAmount("cpu", cpu)} · ${formatAmount("memory", memory)}` : "—";
+}
