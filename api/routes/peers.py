@@ -115,7 +115,7 @@ async def forget_peer(peer: PlainText, context: ContextDep) -> PeerForgotten:
     responses=error_responses(NotFound, Conflict),
     dependencies=[require("peer.read", "peer")],
 )
-async def check_peer(peer: PlainText, context: ContextDep) -> views.NodeHealth:
+async def check_peer(peer: PlainText, context: ContextDep) -> views.PeerHealth:
     """Probe a peer now and return its response time and load. For this node itself, the response time is 0."""
     return await views.check_health(context, peer)
 

@@ -32,7 +32,7 @@ class PeerList(Value):
     hint: str = ""
 
 
-class NodeHealth(Value):
+class PeerHealth(Value):
     """Result of probing a node now.
 
     `status`, `active_allocations` and `load` are the last known values. If the node did not answer,
@@ -127,7 +127,7 @@ def find_peer(peers: Sequence[Peer], key: str) -> Peer:
     return found[0]
 
 
-async def check_health(context: ApiContext, key: str) -> NodeHealth:
+async def check_health(context: ApiContext, key: str) -> PeerHealth:
     """Probe a peer, or describe this node. Raises like `require_network` and `find_peer`."""
     nodes = await list_nodes(context)
     node = find_peer(nodes, key)
@@ -161,8 +161,8 @@ async def describe_topology(context: ApiContext, *, probe: bool) -> Topology:
     )
 
 
-def _describe_health(info: NodeInfo, status: PeerStatus, rtt_s: float | None) -> NodeHealth:
-    return NodeHealth(
+def _describe_health(info: NodeInfo, status: PeerStatus, rtt_s: float | None) -> PeerHealth:
+    return PeerHealth(
         id=info.id,
         name=info.name,
         status=status,

@@ -1,7 +1,18 @@
 import { useMutation } from "@tanstack/react-query";
 import { useState } from "react";
 import { api } from "@/api/client";
-import { Alert, Button, Checkbox, CodeBlock, CopyCliCommand, Dialog, Field, Input, Problem, Select } from "@/components";
+import {
+  Alert,
+  Button,
+  Checkbox,
+  CodeBlock,
+  CopyCliCommand,
+  Dialog,
+  Field,
+  Input,
+  Problem,
+  Select,
+} from "@/components";
 import { formatCliCommand } from "@/lib/cli";
 import { useT } from "./locales";
 import { changeNetwork } from "./queries";

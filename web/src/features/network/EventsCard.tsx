@@ -58,7 +58,12 @@ export function EventsCard() {
           ))}
           {query.hasNextPage && (
             <li className="p-2 text-center">
-              <Button variant="ghost" size="sm" loading={query.isFetchingNextPage} onClick={() => query.fetchNextPage()}>
+              <Button
+                variant="ghost"
+                size="sm"
+                loading={query.isFetchingNextPage}
+                onClick={() => query.fetchNextPage()}
+              >
                 {t("events.older")}
               </Button>
             </li>

@@ -1,4 +1,12 @@
-import { type Edge, EdgeLabelRenderer, type EdgeProps, Handle, type Node, type NodeProps, Position } from "@xyflow/react";
+import {
+  type Edge,
+  EdgeLabelRenderer,
+  type EdgeProps,
+  Handle,
+  type Node,
+  type NodeProps,
+  Position,
+} from "@xyflow/react";
 import { Server } from "lucide-react";
 import { createContext, use } from "react";
 import { Badge, StatusBadge } from "@/components";

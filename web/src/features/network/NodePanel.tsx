@@ -79,12 +79,16 @@ export function NodePanel({ node, membership, hasAddedAddresses, onClose }: Node
   );
 }
 
-function TestResult({ health }: { health: Schemas["NodeHealth"] }) {
+function TestResult({ health }: { health: Schemas["PeerHealth"] }) {
   const t = useT();
   if (health.response_time_ms === null) {
-    return <Problem error={{ code: "NodeUnreachable", message: health.problem, hint: health.hint, where: health.name }} />;
+    return (
+      <Problem error={{ code: "NodeUnreachable", message: health.problem, hint: health.hint, where: health.name }} />
+    );
   }
-  return <Alert tone="success" title={t("peer.answered", { latency: formatLatency(health.response_time_ms / 1000) })} />;
+  return (
+    <Alert tone="success" title={t("peer.answered", { latency: formatLatency(health.response_time_ms / 1000) })} />
+  );
 }
 
 function NodeFacts({ node, membership }: Pick<NodePanelProps, "node" | "membership">) {

@@ -59,7 +59,12 @@ export function ResourcePanel({ resource, onClose, onEdit, onDelete }: ResourceP
     </>
   );
   return (
-    <SidePanel title={resource.name} badge={<StatusBadge status={resource.status} />} actions={actions} onClose={onClose}>
+    <SidePanel
+      title={resource.name}
+      badge={<StatusBadge status={resource.status} />}
+      actions={actions}
+      onClose={onClose}
+    >
       {test.error && <Problem error={test.error} />}
       {test.data && <TestResult id={id} health={test.data} />}
       {resource.problem && test.data?.reachable !== false && <Problem error={describeProblem(resource)} />}
