@@ -11,7 +11,7 @@ from api.permissions import require
 from api.schemas.requests import MAX_ID, PlainText
 from iarnet.errors import NotFound
 from iarnet.models.app import Revision
-from iarnet.models.base import AppName, Value
+from iarnet.models.base import AppName, ComponentName, Value
 from iarnet.models.deployment import Deployment, DeploymentStatus
 from iarnet.models.instance import Instance
 from iarnet.models.plan import ChangeCause, Plan
@@ -25,6 +25,13 @@ class DeploymentList(Value):
     """List of deployments, newest first."""
 
     deployments: list[Deployment]
+
+
+class DeploymentBuildLog(Value):
+    """Output of a deployment's build. Only a component's last build is kept: `replaced` means that it is gone."""
+
+    lines: tuple[str, ...] = ()
+    replaced: bool = False
 
 
 class InstanceList(Value):
@@ -116,6 +123,26 @@ async def get_deployment_plan(deployment_id: PlainText, context: ContextDep) -> 
         hint = "A deployment that fails before planning has no plan."
         raise NotFound(f"Deployment {deployment_id!r} has no plan.", where=deployment_id, hint=hint)
     return plan
+
+
+@router.get(
+    "/deployments/{deployment_id}/builds/{component}",
+    operation_id="getDeploymentBuildLog",
+    summary="Get a deployment's build log",
+    dependencies=[require("logs.read", "deployment")],
+)
+async def get_deployment_build_log(
+    deployment_id: PlainText, component: ComponentName, context: ContextDep
+) -> DeploymentBuildLog:
+    """Return the output so far of the build that a deployment ran for a component, which is empty if it ran none."""
+    deployment, events = await context.store.deployments.get(deployment_id), context.store.events
+    if component not in await events.get_last_build_lines(deployment.app, deployment.started_at):
+        return DeploymentBuildLog()
+    lines = await events.get_build_log(deployment.app, component)
+    ended = deployment.finished_at
+    if ended and component in await events.get_last_build_lines(deployment.app, ended):
+        return DeploymentBuildLog(replaced=True)
+    return DeploymentBuildLog(lines=tuple(map(context.secrets.redact, lines)))
 
 
 @router.get(

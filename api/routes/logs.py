@@ -81,13 +81,9 @@ async def get_logs(
     responses=error_responses(NotFound),
     dependencies=[require("logs.read", "app")],
 )
-async def get_build_log(
-    app: AppName, component: ComponentName, context: ContextDep, deployment: PlainText | None = None
-) -> BuildLogView:
-    """Return the output of a component's current or last build; with `deployment`, only if that built it."""
+async def get_build_log(app: AppName, component: ComponentName, context: ContextDep) -> BuildLogView:
+    """Return the output of a component's current or last build."""
     await context.store.apps.get(app)
-    if deployment is not None:
-        await _check_last_build(context.store, app, component, deployment)
     lines = await context.store.events.get_build_log(app, component)
     if not lines:
         hint = "Components with a prebuilt image are not built, and a build that just started has no output yet."
@@ -133,19 +129,6 @@ def _parse_cursor(cursor: str) -> tuple[str, datetime]:
         pass
     hint = "Use INSTANCE@TIME, such as `iarnet-shop-web-r1-0@2026-01-31T12:00:00.123456Z`."
     raise InvalidInput(f"Invalid log cursor {cursor!r}.", where="after", hint=hint)
-
-
-async def _check_last_build(store: Store, app: str, component: str, deployment_id: str) -> None:
-    """Raise `NotFound` unless the component's stored build log was written during the deployment."""
-    deployment = await store.deployments.get(deployment_id)
-    since_start = await store.events.get_last_build_lines(app, deployment.started_at)
-    since_end = await store.events.get_last_build_lines(app, deployment.finished_at) if deployment.finished_at else {}
-    if deployment.app != app or component not in since_start or component in since_end:
-        raise NotFound(
-            f"Deployment {deployment_id!r} has no build log for {component!r}.",
-            where=f"{app}/{component}",
-            hint="Only the output of a component's last build is kept.",
-        )
 
 
 async def _poll_instances(store: Store, app: str, component: str | None) -> list[Instance] | None:

@@ -56,15 +56,15 @@ async def test_invalid_log_query_is_rejected(client: httpx.AsyncClient, query: d
 
 
 async def test_build_log_belongs_to_one_deployment(client: httpx.AsyncClient, shop: ApiContext) -> None:
-    async def read(deployment: str) -> list[str] | None:
-        response = await client.get(f"{SHOP}/components/web/build-log", params={"deployment": deployment})
-        return None if response.status_code == 404 else list(response.json()["lines"])
+    async def read(deployment: str) -> dict[str, Any]:
+        return dict((await client.get(f"/api/v1/deployments/{deployment}/builds/web")).json())
 
     begin = BeginChangeInput(app="shop", cause="deploy", workflow_id="change.shop", run_id="run-2")
     await shop.store.deployments.begin(begin)
-    assert await read("shop.2") is None
+    assert await read("shop.2") == {"lines": [], "replaced": False}
     await shop.store.events.save_build_log("shop", "web", "shop-web:2", ("new",))
-    assert (await read("shop.1"), await read("shop.2")) == (None, ["new"])
+    assert await read("shop.1") == {"lines": [], "replaced": True}
+    assert await read("shop.2") == {"lines": ["new"], "replaced": False}
 
 
 async def test_exec_refuses_instance_of_another_component(client: httpx.AsyncClient) -> None:

@@ -922,6 +922,26 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/v1/deployments/{deployment_id}/builds/{component}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Get a deployment's build log
+         * @description Return the output so far of the build that a deployment ran for a component, which is empty if it ran none.
+         */
+        get: operations["getDeploymentBuildLog"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/v1/apps/{app}/instances": {
         parameters: {
             query?: never;
@@ -1137,7 +1157,7 @@ export interface paths {
         };
         /**
          * Get a build log
-         * @description Return the output of a component's current or last build; with `deployment`, only if that built it.
+         * @description Return the output of a component's current or last build.
          */
         get: operations["getBuildLog"];
         put?: never;
@@ -5256,6 +5276,22 @@ export interface components {
             trace: string;
         };
         /**
+         * DeploymentBuildLog
+         * @description Output of a deployment's build. Only a component's last build is kept: `replaced` means that it is gone.
+         */
+        DeploymentBuildLog: {
+            /**
+             * Lines
+             * @default []
+             */
+            lines: string[];
+            /**
+             * Replaced
+             * @default false
+             */
+            replaced: boolean;
+        };
+        /**
          * DeploymentFailure
          * @description Why a deployment failed.
          *
@@ -6919,6 +6955,27 @@ export interface components {
             feature: string;
         };
         /**
+         * NodeHealth
+         * @description Status of the node and of each dependency.
+         */
+        NodeHealth: {
+            /**
+             * Status
+             * @enum {string}
+             */
+            status: "ok" | "degraded";
+            /**
+             * Checks
+             * @example {
+             *       "store": "ok",
+             *       "temporal": "ok"
+             *     }
+             */
+            checks: {
+                [key: string]: "ok" | "unreachable";
+            };
+        };
+        /**
          * NodeIdentity
          * @description Node identity. `owner` is the `iarnet.owner` label of its resources; `temporal_ui` may be empty.
          */
@@ -7299,6 +7356,47 @@ export interface components {
             addresses: string[];
             /** Is Listed */
             is_listed: boolean;
+        };
+        /**
+         * PeerHealth
+         * @description Result of probing a node now.
+         *
+         *     `status`, `active_allocations` and `load` are the last known values. If the node did not answer,
+         *     `response_time_ms` is null and `problem` says why.
+         */
+        PeerHealth: {
+            /** Id */
+            id: string;
+            /**
+             * Name
+             * @example rack-2
+             */
+            name: string;
+            /**
+             * Status
+             * @enum {string}
+             */
+            status: "alive" | "suspect" | "dead" | "left" | "revoked";
+            /** Reachable */
+            reachable: boolean;
+            /**
+             * Response Time Ms
+             * @example 1.4
+             */
+            response_time_ms: number | null;
+            /** Active Allocations */
+            active_allocations: number;
+            load: components["schemas"]["NodeLoad"];
+            /**
+             * Problem
+             * @default
+             */
+            problem: string;
+            /**
+             * Hint
+             * @default
+             */
+            hint: string;
         };
         /**
          * PeerLeaseStatus
@@ -9545,68 +9643,6 @@ export interface components {
             workloads: components["schemas"]["Workload"][];
         };
         /**
-         * NodeHealth
-         * @description Status of the node and of each dependency.
-         */
-        api__routes__health__NodeHealth: {
-            /**
-             * Status
-             * @enum {string}
-             */
-            status: "ok" | "degraded";
-            /**
-             * Checks
-             * @example {
-             *       "store": "ok",
-             *       "temporal": "ok"
-             *     }
-             */
-            checks: {
-                [key: string]: "ok" | "unreachable";
-            };
-        };
-        /**
-         * NodeHealth
-         * @description Result of probing a node now.
-         *
-         *     `status`, `active_allocations` and `load` are the last known values. If the node did not answer,
-         *     `response_time_ms` is null and `problem` says why.
-         */
-        api__views__peers__NodeHealth: {
-            /** Id */
-            id: string;
-            /**
-             * Name
-             * @example rack-2
-             */
-            name: string;
-            /**
-             * Status
-             * @enum {string}
-             */
-            status: "alive" | "suspect" | "dead" | "left" | "revoked";
-            /** Reachable */
-            reachable: boolean;
-            /**
-             * Response Time Ms
-             * @example 1.4
-             */
-            response_time_ms: number | null;
-            /** Active Allocations */
-            active_allocations: number;
-            load: components["schemas"]["NodeLoad"];
-            /**
-             * Problem
-             * @default
-             */
-            problem: string;
-            /**
-             * Hint
-             * @default
-             */
-            hint: string;
-        };
-        /**
          * ProblemDetails
          * @description Error response. `code` is stable, `where` names the affected object, `log` is the log tail of a failure.
          */
@@ -9827,7 +9863,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["api__routes__health__NodeHealth"];
+                    "application/json": components["schemas"]["NodeHealth"];
                 };
             };
             /** @description A dependency is unreachable. */
@@ -9836,7 +9872,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["api__routes__health__NodeHealth"];
+                    "application/json": components["schemas"]["NodeHealth"];
                 };
             };
         };
@@ -11569,6 +11605,37 @@ export interface operations {
             };
         };
     };
+    getDeploymentBuildLog: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                deployment_id: string;
+                component: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["DeploymentBuildLog"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
     listInstances: {
         parameters: {
             query?: never;
@@ -11906,9 +11973,7 @@ export interface operations {
     };
     getBuildLog: {
         parameters: {
-            query?: {
-                deployment?: string;
-            };
+            query?: never;
             header?: never;
             path: {
                 app: string;
@@ -13658,7 +13723,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["api__views__peers__NodeHealth"];
+                    "application/json": components["schemas"]["PeerHealth"];
                 };
             };
             default: {

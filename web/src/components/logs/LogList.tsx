@@ -10,6 +10,7 @@ const PADDING = 8;
 interface LogListProps extends Omit<ComponentProps<typeof LogRow>, "line" | "current"> {
   label: string;
   lines: readonly LogLine[];
+  maxRows: number | undefined;
   /** Index of the line to show and emphasize. */
   currentIndex: number | undefined;
   /** Keep the last line in view. */
@@ -19,7 +20,8 @@ interface LogListProps extends Omit<ComponentProps<typeof LogRow>, "line" | "cur
 }
 
 /** Show lines in a scrolling area that renders only the visible ones. */
-export function LogList({ label, lines, currentIndex, following, onFollowingChange, ...row }: LogListProps) {
+export function LogList(props: LogListProps) {
+  const { label, lines, maxRows, currentIndex, following, onFollowingChange, ...row } = props;
   const scroller = useRef<HTMLDivElement>(null);
   const lastTop = useRef(0);
   const virtualizer = useVirtualizer({
@@ -72,7 +74,8 @@ export function LogList({ label, lines, currentIndex, following, onFollowingChan
       aria-live="off"
       tabIndex={0}
       onScroll={onScroll}
-      className="min-h-0 flex-1 overflow-auto font-mono text-xs/5 -outline-offset-2 [overflow-anchor:none]"
+      style={maxRows ? { maxHeight: maxRows * ROW_HEIGHT + 2 * PADDING } : { height: 0 }}
+      className="min-h-0 flex-auto overflow-auto font-mono text-xs/5 -outline-offset-2 [overflow-anchor:none]"
     >
       <div className="relative" style={{ height }}>
         <div className={cn("absolute min-w-full", row.wrap ? "w-full" : "w-max")} style={{ top: items[0]?.start }}>

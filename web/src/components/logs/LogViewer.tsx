@@ -29,7 +29,10 @@ interface LogViewerProps {
   status?: ReactNode;
   /** Shown while there are no lines. */
   empty?: ReactNode;
-  /** Must set a height. */
+  /** A heading, for a viewer that is one section of a page. */
+  title?: string;
+  /** Grow with the lines up to this many rows. Without it, `className` must set a height. */
+  maxRows?: number;
   className?: string;
 }
 
@@ -77,11 +80,12 @@ export function LogViewer(props: LogViewerProps) {
   return (
     <div className={cn("flex min-w-0 flex-col overflow-hidden rounded-lg border bg-surface", props.className)}>
       <div className="flex flex-wrap items-center gap-2 border-b p-2">
-        <div className="flex min-w-0 flex-1 basis-72 items-center">
+        {props.title && <h2 className="mr-auto px-2 font-semibold max-sm:basis-full">{props.title}</h2>}
+        <div className={cn("flex min-w-0 flex-1 basis-52 items-center", props.title && "sm:max-w-sm")}>
           <SearchInput
             label={t("search")}
             value={search}
-            className="max-w-96 flex-1"
+            className="min-w-28 max-w-96 flex-1"
             onChange={(event) => changeSearch(event.target.value)}
             onKeyDown={(event) => event.key === "Enter" && step(event.shiftKey ? -1 : 1)}
           />
@@ -108,7 +112,7 @@ export function LogViewer(props: LogViewerProps) {
           )}
         </div>
         {props.controls}
-        <div className="ml-auto flex gap-0.5">
+        <div className={cn("flex gap-0.5", !props.title && "ml-auto")}>
           {lines[0]?.time !== undefined && (
             <Toggle {...toggle("timestamps")}>
               <Clock />
@@ -130,6 +134,7 @@ export function LogViewer(props: LogViewerProps) {
           currentIndex={selected === undefined ? undefined : matches[selected]}
           following={!paused}
           onFollowingChange={setFollowing}
+          maxRows={props.maxRows}
           sources={sources}
           timestamps={options.timestamps}
           wrap={options.wrap}
@@ -143,7 +148,10 @@ export function LogViewer(props: LogViewerProps) {
           )}
         </div>
       )}
-      <div className="flex min-h-9 flex-wrap items-center gap-x-3 border-t py-1 pr-1.5 pl-4 text-xs text-muted">
+      <div
+        hidden={shown.length <= (props.maxRows ?? -1)}
+        className="flex min-h-9 flex-wrap items-center gap-x-3 border-t py-1 pr-1.5 pl-4 text-xs text-muted"
+      >
         <span className="tabular-nums">{t("lines", { count: shown.length, total: formatNumber(shown.length) })}</span>
         {props.status}
         <Button

@@ -13,6 +13,8 @@ const RECONNECT_DELAY_MS = 2000;
 export interface LogStream {
   lines: readonly LogLine[];
   state: "connecting" | "live" | "reconnecting" | "ended" | "failed";
+  /** Whether the oldest lines were dropped to limit memory. */
+  truncated: boolean;
   /** The instances whose logs could not be read. */
   problems: readonly Schemas["LogProblem"][];
   /** Why the stream has `failed`. It is still tried again. */
@@ -26,7 +28,8 @@ interface LogSource {
   tail?: number;
 }
 
-const INITIAL: LogStream = { lines: [], state: "connecting", problems: [] };
+const INITIAL: LogStream = { lines: [], truncated: false, state: "connecting", problems: [] };
+const LIVE = { state: "live", problems: [], error: undefined } as const;
 
 /** Follow an application's logs. A lost connection resumes without gaps or duplicates. */
 export function useLogStream({ app, component = "", tail = 1000 }: LogSource): LogStream {
@@ -49,7 +52,9 @@ async function followLogs({ app, ...source }: LogSource, signal: AbortSignal, pu
   let pending: LogLine[] = [];
   let id = 0;
   const merge = () => {
-    if (pending.length) stream = { ...stream, lines: appendLines(stream.lines, pending) };
+    if (!pending.length) return;
+    const lines = appendLines(stream.lines, pending);
+    stream = { ...stream, lines, truncated: lines.length < id };
     pending = [];
   };
   const timer = setInterval(() => {
@@ -60,7 +65,7 @@ async function followLogs({ app, ...source }: LogSource, signal: AbortSignal, pu
   signal.addEventListener("abort", () => clearInterval(timer));
   const onOpen = () => {
     // The stream of a stopped application opens and ends at once.
-    if (stream.state !== "ended") stream = { lines: stream.lines, state: "live", problems: [] };
+    if (stream.state !== "ended") stream = { ...stream, ...LIVE };
   };
 
   while (!signal.aborted) {
@@ -68,17 +73,24 @@ async function followLogs({ app, ...source }: LogSource, signal: AbortSignal, pu
     const path = `/api/v1/apps/${encodeURIComponent(app)}/logs`;
     try {
       for await (const { data } of streamEvents<Schemas["LogEntry" | "LogProblem"]>(path, { signal, query, onOpen })) {
-        if (stream.state !== "live") stream = { lines: stream.lines, state: "live", problems: [] };
-        if ("code" in data) stream = { ...stream, problems: [...stream.problems.slice(-9), data] };
+        if (stream.state !== "live") stream = { ...stream, ...LIVE };
+        if ("code" in data) stream = addProblem(stream, data);
         else if (cursors.accept(data)) pending.push(toLogLine(data, id++));
         // Timers barely run in a background tab.
         if (pending.length >= MAX_PENDING_LINES) merge();
       }
-      stream = { ...stream, state: "ended" };
+      stream = { ...stream, state: "ended", problems: [], error: undefined };
     } catch (error) {
       const offline = toProblem(error).code === CONNECTION_FAILED;
       stream = { ...stream, state: offline ? "reconnecting" : "failed", error: offline ? undefined : error };
     }
     await new Promise((resolve) => setTimeout(resolve, RECONNECT_DELAY_MS));
   }
+}
+
+function addProblem(stream: LogStream, problem: Schemas["LogProblem"]): LogStream {
+  // An instance that was removed before it was read has no logs to miss.
+  if (problem.code === "NotFound") return stream;
+  const others = stream.problems.filter((each) => each.instance !== problem.instance);
+  return { ...stream, problems: [...others.slice(-4), problem] };
 }

@@ -1,7 +1,7 @@
 import { useQuery } from "@tanstack/react-query";
 import { ChevronLeft } from "lucide-react";
 import { useEffect, useRef } from "react";
-import { Link, Outlet, useLocation, useParams } from "react-router";
+import { Link, Outlet, useLocation, useMatch, useParams } from "react-router";
 import { toProblem } from "@/api/errors";
 import { ErrorState, LoadingState, NavTab, NavTabs, Page, PageHeader } from "@/components";
 import { AppHeader } from "./AppHeader";
@@ -33,6 +33,8 @@ export default function AppLayout() {
     refetchInterval: ({ state }) => (!state.error && state.data?.deployment?.status === "running" ? 1000 : false),
   });
   const app = query.error && toProblem(query.error).status === 404 ? undefined : query.data;
+  // A deployment can be shown before it has created its application, and after it has deleted it.
+  const deploymentOnly = useMatch("/apps/:app/deployments/:id") && query.error && toProblem(query.error).status === 404;
   return (
     <Page key={name}>
       <Link to="/apps" className="-mb-3 -ml-1 inline-flex w-fit items-center gap-0.5 text-xs text-muted hover:text-fg">
@@ -49,7 +51,13 @@ export default function AppLayout() {
       ) : (
         <>
           <PageHeader title={name} />
-          {query.error ? <ErrorState error={query.error} onRetry={query.refetch} /> : <LoadingState className="p-0" />}
+          {deploymentOnly ? (
+            <Outlet />
+          ) : query.error ? (
+            <ErrorState error={query.error} onRetry={query.refetch} />
+          ) : (
+            <LoadingState className="p-0" />
+          )}
         </>
       )}
     </Page>

@@ -1,0 +1,22 @@
+export const en = {
+  label: "Terminal",
+  instance: "Instance",
+  command: "Command",
+  connect: "Connect",
+  disconnect: "Disconnect",
+  idle: "Open a shell in an instance",
+  idleHint: "Choose an instance and connect. Changes outside its volumes are lost when it is replaced.",
+  empty: "No running instances",
+  emptyHint: "Start or deploy the application to open a terminal.",
+  unbalanced: "Enter a command, and close its quotes.",
+  leave: "Shift+Tab leaves the terminal",
+  states: {
+    idle: "Not connected",
+    connecting: "Connecting",
+    connected: "Connected",
+    closed: "Disconnected",
+    exited: "Exited with code {{code}}",
+    failed: "Failed",
+  },
+  missingCommand: "The image may not contain this command. Try another one, such as `bash`.",
+};
