@@ -1,4 +1,11 @@
 # The IARNet node. See docs/how-to/install.md.
+FROM node:22-slim AS console
+WORKDIR /source/web
+COPY web/package.json web/package-lock.json web/.npmrc ./
+RUN npm ci --ignore-scripts && npm cache clean --force
+COPY web ./
+RUN npm run build
+
 FROM python:3.11-slim AS build
 WORKDIR /source
 # Dependencies get a layer of their own, so that a change of the source does not install them again.
@@ -20,6 +27,7 @@ COPY workflows workflows
 COPY activities activities
 COPY workers workers
 COPY api api
+COPY --from=console /source/api/console/static api/console/static
 RUN /opt/iarnet/bin/pip install --no-cache-dir --no-deps --ignore-installed --root /project .
 
 FROM python:3.11-slim

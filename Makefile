@@ -11,7 +11,7 @@ QUICKSTART_kubernetes = cluster.kubernetes
 
 .DEFAULT_GOAL := help
 .PHONY: help venv machine machine-down check protos quick test test-all bench chaos fuzz up down cluster cluster-down clean
-.PHONY: web web-types build docker-build install
+.PHONY: web web-optional web-types build docker-build install
 # The virtual environment and the images build in parallel.
 MAKEFLAGS += --jobs=2
 
@@ -27,7 +27,7 @@ machine: ## provide a Docker engine and base images
 machine-down: ## stop the Docker engine that `make machine` started
 	@$(PYTHON) setup/machine.py engine-down
 
-check: venv ## run the linters, type checker and import rules
+check: venv ## run the linters, type checkers, import rules and the console's unit tests
 	@$(PYTHON) setup/verify.py check
 
 protos: venv ## regenerate iarnet/rpc from proto/
@@ -36,6 +36,10 @@ protos: venv ## regenerate iarnet/rpc from proto/
 
 web: ## build the web console into api/console/static
 	@$(PYTHON) setup/console.py build
+
+# A node is useful without its console, for example where Node.js is missing.
+web-optional:
+	@$(PYTHON) setup/console.py build || echo "Continuing without the web console; \`make web\` builds it."
 
 web-types: venv ## regenerate web/src/api/schema.d.ts from the OpenAPI document
 	@$(PYTHON) setup/console.py types
@@ -58,13 +62,13 @@ chaos: venv machine ## kill node and Temporal 1,000 times while deployments run 
 fuzz: venv ## analyze mutated repositories for a minute, or ARGS=SECONDS
 	@.venv/bin/python -m chaos.fuzzing $(ARGS)
 
-up: venv machine ## start IARNet, and deploy APP=<git url> when given; PROVIDER=kubernetes deploys the shop to a cluster
+up: venv machine web-optional ## start IARNet, and deploy APP=<git url> when given; PROVIDER=kubernetes deploys the shop to a cluster
 	@$(RUN) $(or $(QUICKSTART_$(PROVIDER)),$(error PROVIDER must be docker or kubernetes)) up $(APP)
 
 down: venv ## stop what `make up` started
 	@$(RUN) $(QUICKSTART_kubernetes) down; status=$$?; $(RUN) $(QUICKSTART_docker) down && exit $$status
 
-cluster: venv machine ## start three nodes on this machine, and deploy the shop across them (needs root)
+cluster: venv machine web-optional ## start three nodes on this machine, and deploy the shop across them (needs root)
 	@$(PYTHON) setup/machine.py cluster
 	@DOCKER_HOST="$$($(PYTHON) setup/machine.py host)" .venv/bin/python -m cluster up
 
@@ -82,3 +86,4 @@ install: ## install the program and a systemd unit (PREFIX=/usr/local)
 
 clean: ## remove the virtual environment and caches from this directory
 	@rm -rf .venv .mypy_cache .ruff_cache .pytest_cache .hypothesis .import_linter_cache build dist
+	@rm -rf web/node_modules api/console/static

@@ -1,4 +1,4 @@
-"""Test-only programs from conda-forge, installed with micromamba."""
+"""Programs for tests and builds from conda-forge, installed with micromamba."""
 
 import shutil
 from contextlib import suppress
@@ -17,6 +17,7 @@ VERSIONS = MappingProxyType(
         "kubernetes-helm": "4.2.0",
         # From 1.35 on, the kubelet refuses to run on control groups version 1.
         "kubernetes-server": "1.34.3",
+        "nodejs": "22.22.3",
         "nomad": "1.6.3",
     }
 )

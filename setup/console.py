@@ -1,19 +1,25 @@
-"""Build the web console: `console.py build | install | types`. Each command does only what is out of date."""
+"""Build and check the web console. Packages and the build are renewed only if they are out of date."""
 
 import argparse
+import functools
 import hashlib
 import json
 import os
+import re
 import shutil
 import subprocess
 import sys
+import tempfile
 from pathlib import Path
 
+import conda_programs
 from paths import Stopwatch, cache_directory, exclusive_lock, print_progress, run_logged
 
 ROOT = Path(__file__).resolve().parent.parent
 WEB = ROOT / "web"
 OUTPUT = ROOT / "api" / "console" / "static"
+SCHEMA = WEB / "src" / "api" / "schema.d.ts"
+MINIMUM_NODE_VERSION = (20, 19)
 STAMP = ".stamp"
 CACHED_BUILDS = 10
 STEP_SECONDS = 900
@@ -22,7 +28,14 @@ LOCK = f"console-{hashlib.sha256(os.fsencode(ROOT)).hexdigest()[:8]}"
 
 def main() -> None:
     """Run the command that the arguments name."""
-    commands = {"build": build_console, "install": install_packages, "types": generate_types}
+    commands = {
+        "build": build_console,
+        "install": install_packages,
+        "check": functools.partial(run_script, "check"),
+        "test": functools.partial(run_script, "test"),
+        "types": generate_types,
+        "compare-types": compare_types,
+    }
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("command", choices=list(commands))
     commands[parser.parse_args().command]()
@@ -36,8 +49,7 @@ def build_console() -> None:
             return
         watch = Stopwatch()
         if not _restore_build(wanted):
-            install_packages()
-            _run_npm("run", "build")
+            run_script("build")
             _save_build(wanted)
         (OUTPUT / STAMP).write_text(wanted)
     print_progress(f"web     {OUTPUT.relative_to(ROOT)} ({watch})")
@@ -49,21 +61,56 @@ def install_packages() -> None:
         if _has_locked_packages():
             return
         watch = Stopwatch()
-        run_logged(
-            "npm", ["npm", "--prefix", str(WEB), "ci", "--ignore-scripts", "--prefer-offline"], timeout=STEP_SECONDS
-        )
+        install = ["npm", "--prefix", str(WEB), "ci", "--include=dev", "--ignore-scripts", "--prefer-offline"]
+        run_logged("npm", install, timeout=STEP_SECONDS, env={"PATH": ensure_node()})
     print_progress(f"npm     {WEB.name}/node_modules ({watch})")
 
 
-def generate_types() -> None:
-    """Write `web/src/api/schema.d.ts` from the API's OpenAPI document."""
-    install_packages()
+def generate_types(target: Path = SCHEMA) -> None:
+    """Write the TypeScript types of the API's OpenAPI document."""
     export = [ROOT / ".venv" / "bin" / "python", "-m", "api.openapi"]
     document = subprocess.run(export, cwd=ROOT, stdout=subprocess.PIPE, timeout=STEP_SECONDS, check=False)
     if document.returncode:
         sys.exit("The OpenAPI document could not be generated.")
-    _run_npm("run", "types", stdin=document.stdout)
-    print_progress("types   web/src/api/schema.d.ts")
+    run_script("types", str(target), stdin=document.stdout)
+
+
+def compare_types() -> None:
+    """Exit with an error if the committed types differ from the OpenAPI document."""
+    with tempfile.TemporaryDirectory() as directory:
+        generate_types(fresh := Path(directory, SCHEMA.name))
+        if fresh.read_bytes() != SCHEMA.read_bytes():
+            sys.exit(f"{SCHEMA.relative_to(ROOT)} differs from the OpenAPI document. Run `make web-types`.")
+
+
+def run_script(name: str, *arguments: str, stdin: bytes = b"") -> None:
+    """Run a script of `package.json`, and exit with its output if it fails."""
+    install_packages()
+    result = subprocess.run(
+        ["npm", "run", name, "--", *arguments],
+        cwd=WEB,
+        env={**os.environ, "PATH": ensure_node(), "NO_COLOR": "1"},
+        input=stdin,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        timeout=STEP_SECONDS,
+        check=False,
+    )
+    if result.returncode:
+        sys.exit(f"{result.stdout.decode(errors='replace')}\n`npm run {name}` failed in {WEB}")
+
+
+@functools.cache
+def ensure_node() -> str:
+    """Return a PATH with a recent Node.js, if necessary from conda-forge: Debian 12's is too old."""
+    path = os.environ.get("PATH", os.defpath)
+    if shutil.which("node") and shutil.which("npm"):
+        version = subprocess.run(["node", "--version"], capture_output=True, text=True, timeout=60, check=False)
+        if tuple(map(int, re.findall(r"\d+", version.stdout))) >= MINIMUM_NODE_VERSION:
+            return path
+    if programs := conda_programs.ensure_package("nodejs"):
+        return f"{programs}:{path}"
+    sys.exit("Node.js is missing or too old. The web console needs version 20.19 or later, with npm.")
 
 
 def _fingerprint() -> str:
@@ -111,21 +158,6 @@ def _has_locked_packages() -> bool:
         installed.get(name, {}).get("version") == locked.get(name, {}).get("version")
         for name in required | set(installed)
     )
-
-
-def _run_npm(*arguments: str, stdin: bytes = b"") -> None:
-    result = subprocess.run(
-        ["npm", *arguments],
-        cwd=WEB,
-        env={**os.environ, "NO_COLOR": "1"},
-        input=stdin,
-        stdout=subprocess.PIPE,
-        stderr=subprocess.STDOUT,
-        timeout=STEP_SECONDS,
-        check=False,
-    )
-    if result.returncode:
-        sys.exit(f"{result.stdout.decode(errors='replace')}\n`npm {' '.join(arguments)}` failed in {WEB}")
 
 
 if __name__ == "__main__":

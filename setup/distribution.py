@@ -7,6 +7,7 @@ import sys
 import tempfile
 from pathlib import Path
 
+from console import build_console
 from paths import print_progress, run_logged
 from virtualenv import INSTALL_SECONDS, OVERWRITTEN_PACKAGES, ROOT, choose_interpreter, find_uv
 
@@ -28,7 +29,8 @@ def main() -> None:
 
 
 def build_wheel(directory: Path) -> Path:
-    """Build the wheel in `directory`, and return its path."""
+    """Build the wheel in `directory`, with the web console, and return its path."""
+    build_console()
     run_logged(
         "wheel", [find_uv(), "build", "--wheel", "--out-dir", str(directory), str(ROOT)], timeout=INSTALL_SECONDS
     )

@@ -8,6 +8,7 @@ import sys
 from concurrent.futures import ThreadPoolExecutor
 
 import conda_programs
+import console
 import engine
 import go_programs
 import images
@@ -70,6 +71,7 @@ def main() -> None:
         images.ensure_images(host, every=arguments.all, toolchains=arguments.toolchains)
         if download:
             download.result()
+            console.ensure_node()
 
 
 def _running_host() -> str:

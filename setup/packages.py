@@ -27,6 +27,8 @@ FOR_TESTS = {
     **FOR_KUBERNETES,
     "sshd": "openssh-server",
     "initdb": "postgresql-15",
+    "chromium": "chromium",
+    "/usr/share/fonts/opentype/noto/NotoSansCJK-Regular.ttc": "fonts-noto-cjk",
 }
 # Debian installs these programs outside PATH.
 EXTRA_PATH = "/usr/sbin:/usr/lib/cni:/usr/lib/postgresql/15/bin"
@@ -35,10 +37,15 @@ EXTRA_PATH = "/usr/sbin:/usr/lib/cni:/usr/lib/postgresql/15/bin"
 def require_programs(packages: Mapping[str, str], extra_path: str = "") -> None:
     """Make programs available from their Debian packages, or exit and name the packages to install.
 
-    `extra_path` lists further directories to search, in the format of PATH.
+    `extra_path` lists further directories to search, in the format of PATH. A key that is an absolute path names a
+    file that is not a program.
     """
     path = f"{os.environ.get('PATH', os.defpath)}:{extra_path}"
-    missing = [program for program in packages if not shutil.which(program, path=path)]
+    missing = [
+        program
+        for program in packages
+        if not shutil.which(program, os.F_OK if os.path.isabs(program) else os.X_OK, path)
+    ]
     if not missing:
         return
     names = sorted({packages[program] for program in missing})

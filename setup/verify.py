@@ -12,9 +12,12 @@ from paths import Stopwatch, cache_directory, print_progress
 ROOT = Path(__file__).resolve().parent.parent
 PROGRAMS = ROOT / ".venv" / "bin"
 MACHINE = (sys.executable, str(ROOT / "setup" / "machine.py"))
+CONSOLE = ("python", "setup/console.py")
 CHECKS = (
     # Slowest first. The mypy cache is outside the repository, so a fresh clone benefits from it.
     ("mypy", "--strict", f"--cache-dir={cache_directory() / 'mypy'}"),
+    (*CONSOLE, "check"),
+    (*CONSOLE, "test"),
     ("ruff", "check"),
     ("ruff", "format", "--check"),
     ("lint-imports", "--no-logo"),
@@ -33,6 +36,9 @@ def main() -> int:
     machine = subprocess.Popen([*MACHINE, "all", *options]) if options else None
     venv = subprocess.run([sys.executable, ROOT / "setup" / "virtualenv.py"], check=False)
     failed = [] if venv.returncode else run_checks()
+    # Otherwise the first browser test would build the console within its own timeout.
+    if machine and subprocess.run([sys.executable, CONSOLE[1], "build"], cwd=ROOT, check=False).returncode:
+        failed.append("console build")
     if machine and machine.wait() and not _allow_missing_engine():
         failed.append("machine")
     status = venv.returncode or _run_tests(command, arguments)
@@ -42,7 +48,7 @@ def main() -> int:
 
 
 def run_checks() -> list[str]:
-    """Run all linters, two at a time, print the output of those that fail and return their names."""
+    """Run the linters and the console's unit tests, two at a time; print and return those that fail."""
     watch = Stopwatch()
     with ThreadPoolExecutor(2) as pool:
         results = dict(zip(CHECKS, pool.map(_run_check, CHECKS), strict=True))

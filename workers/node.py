@@ -71,7 +71,7 @@ from iarnet.store.sql import SqlStore
 from workers import pools
 from workers.pools import ActivityGroups
 from workers.process import data_directory, node_mode, roles
-from workers.process.api_server import format_docs_url, run_api_server
+from workers.process.api_server import describe_console_link, format_docs_url, run_api_server
 from workers.process.grpc_server import GrpcServers, run_grpc_server, run_in_background
 from workers.process.node_mode import NodeEnvironment
 from workers.process.roles import ProcessRole
@@ -341,7 +341,8 @@ async def _run_until_signal(settings: Settings, role: ProcessRole, environment: 
         asyncio.get_running_loop().add_signal_handler(number, stop_requested.set)
     async with run_node(settings, role, environment=environment) as node:
         if node.url:
-            print(f"IARNet is up.  API and docs: {format_docs_url(node.url, node.token)}", flush=True)
+            print(f"IARNet is up.  Web console:  {describe_console_link(node.url, node.token)}")
+            print(f"               API and docs: {format_docs_url(node.url, node.token)}", flush=True)
         else:
             print(f"IARNet is up.  Running as worker node {settings.node_name}.", flush=True)
         if node.workflows_url:

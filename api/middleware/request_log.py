@@ -40,6 +40,8 @@ class RequestLogMiddleware:
                 headers["X-Content-Type-Options"] = "nosniff"
                 headers["X-Frame-Options"] = "DENY"
                 headers["Referrer-Policy"] = "no-referrer"
+                # The console's token is stored for this origin, so no other response may run as a page in it.
+                headers.setdefault("Content-Security-Policy", "sandbox; default-src 'none'")
             await send(message)
 
         with structlog.contextvars.bound_contextvars(request_id=request_id):

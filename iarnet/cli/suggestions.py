@@ -8,7 +8,7 @@ _SYNONYMS = (
     ("usage", "top stats metrics"),
     ("deploy URL", "run launch create apply push install"),
     ("env set APP NAME=VALUE", "set variables"),
-    ("exec APP COMPONENT COMMAND", "run shell ssh sh bash console attach"),
+    ("exec APP COMPONENT COMMAND", "run shell ssh sh bash attach"),
     ("logs APP --follow", "tail"),
     ("stop APP", "down kill pause"),
     ("delete APP", "remove rm destroy uninstall"),

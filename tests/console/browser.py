@@ -31,11 +31,11 @@ _RUN_AXE = """async () => {
 
 
 def run_setup(command: str) -> None:
-    """Run a command of `setup/console.py`, which returns at once if nothing is out of date."""
-    if not shutil.which("npm"):
-        skip_missing("Node.js")
+    """Run a command of `setup/console.py`, and fail the test with its output if it fails."""
     argv = [sys.executable, ROOT / "setup" / "console.py", command]
     done = subprocess.run(argv, capture_output=True, text=True, timeout=900, check=False)
+    if "Node.js is missing" in done.stderr:
+        skip_missing("Node.js")
     if done.returncode:
         pytest.fail(done.stdout + done.stderr, pytrace=False)
 

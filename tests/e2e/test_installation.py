@@ -3,6 +3,7 @@
 import base64
 import json
 import os
+import re
 import secrets
 import shutil
 import subprocess
@@ -73,6 +74,12 @@ def fetch(url: str, **headers: str) -> str:
     return response.text if response.is_success else ""
 
 
+def assert_serves_console(url: str) -> None:
+    script = re.search(r'src="(/ui/assets/[^"]+\.js)"', fetch(f"{url}/ui/"))
+    assert script, "the console's page is served"
+    assert fetch(url + script[1])
+
+
 def find_url(cli: Callable[..., str], app: str) -> str:
     [url] = [
         word for line in cli("status", app).splitlines() if "front" in line for word in line.split() if "://" in word
@@ -109,6 +116,7 @@ def deploy_with(program: Path, node: NodeProcess, app: str) -> None:
         try:
             until(lambda: process.poll() is not None or node.is_responding, "the node is up", WAIT_S)
             assert process.poll() is None, node.tail()
+            assert_serves_console(node.url)
             cli("deploy", repository(node.directory / app, iarnet_DOT_yaml=APP).url)
             assert fetch(find_url(cli, app)) == "back\n"
             cli("delete", app, "--yes")
@@ -150,6 +158,7 @@ def test_documented_docker_run_deploys_an_application(
         api = f"http://{docker('port', node_name, '8083').strip()}"
         until(lambda: fetch(f"{api}/api/health"), "the API answers on its published port", WAIT_S)
         assert httpx.get(f"{api}/api/v1/apps", trust_env=False).status_code == 401
+        assert_serves_console(api)
         cli("deploy", "file:///workspaces/from-image")
         url = find_url(cli, "from-image")
         assert fetch(url) == "back\n"

@@ -15,6 +15,7 @@ from api.context import ApiContext
 from iarnet.config.sections import SocketAddress
 from iarnet.config.settings import Settings
 from iarnet.errors import PortTaken
+from iarnet.runtime.console_link import format_sign_in_link
 
 if TYPE_CHECKING:
     from fastapi import FastAPI
@@ -89,6 +90,13 @@ async def _serve_api(settings: Settings, services: ApiContext, listener: socket.
     finally:
         server.should_exit = True
         await task
+
+
+def describe_console_link(base_url: str, token: str) -> str:
+    """Return the console's sign-in link if stdout is a terminal, and otherwise its address without the token."""
+    if sys.stdout.isatty():
+        return format_sign_in_link(base_url, token)
+    return f"{base_url}/ui/ (`iarnet console` prints the sign-in link)"
 
 
 def format_docs_url(base_url: str, token: str) -> str:

@@ -18,7 +18,7 @@ import psutil
 
 from iarnet.errors import InvalidConfig
 from iarnet.runtime.address_file import read_live_address
-from workers.process.api_server import format_docs_url
+from workers.process.api_server import describe_console_link, format_docs_url
 from workers.process.data_directory import require_data_format
 
 CHECKOUT_DIR = Path(__file__).resolve().parents[2]
@@ -177,7 +177,9 @@ class Quickstart:
                 print(
                     f"  {app['name']}, last run:".ljust(24) + f"{runs}/{run['workflow_id']}/{run['run_id']}/timeline"
                 )
-        print(f"  {'API and docs:'.ljust(22)}{format_docs_url(self._read_address(), self._read_data_file('token'))}")
+        base_url, token = self._read_address(), self._read_data_file("token")
+        print(f"  {'Web console:'.ljust(22)}{describe_console_link(base_url, token)}")
+        print(f"  {'API and docs:'.ljust(22)}{format_docs_url(base_url, token)}")
         print(f"  {'Temporal web UI:'.ljust(22)}{runs}")
         print(f"  {'Command line:'.ljust(22)}{self.cli_command} --help")
         print(f"Finished in {seconds:.0f} s, including node startup. Run `make down` to stop.", flush=True)

@@ -14,13 +14,13 @@ from websockets.exceptions import InvalidStatus
 
 from api.app import create_app
 from api.context import ApiContext
-from api.streaming.change_feed import Subscription
+from api.streaming.change_feed import ChangeFeed, Subscription
 from iarnet.models.app import AppEvent
 from iarnet.models.change_notice import MAX_BATCH_SIZE, ChangeNotice
-from iarnet.models.source import GitSource
+from iarnet.models.deployment import Deployment, DeploymentProgress
+from tests.contract.store.builders import GIT, begin_input
 from tests.unit.api.conftest import TOKEN
 
-GIT = GitSource(url="https://example.org/shop.git")
 CHANGES = "/api/v1/changes"
 
 
@@ -117,6 +117,22 @@ async def test_nothing_is_watched_without_clients(server: str) -> None:
         async with asyncio.timeout(60):
             while count_watchers():  # noqa: ASYNC110
                 await asyncio.sleep(0.01)
+
+
+async def test_progress_is_announced_without_a_write(api_context: ApiContext) -> None:
+    class Workflow:
+        step = "planning"
+
+        async def with_live_progress(self, deployment: Deployment) -> Deployment:
+            return deployment.model_copy(update={"progress": DeploymentProgress(app="shop", step=self.step)})
+
+    await api_context.store.deployments.begin(begin_input(git=GIT))
+    workflow: Any = Workflow()
+    with ChangeFeed(api_context.store, workflow).subscribe() as subscription:
+        async with asyncio.timeout(60):
+            assert await subscription.take() is None
+            for workflow.step in ("building", "starting"):
+                assert await subscription.take() == {("app", "shop")}
 
 
 async def test_slow_client_gets_merged_changes_or_a_reset() -> None:

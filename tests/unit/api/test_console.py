@@ -46,6 +46,10 @@ async def test_page_has_security_headers(anonymous_client: httpx.AsyncClient) ->
     assert "set-cookie" not in headers
 
 
+async def test_api_responses_cannot_run_as_pages(client: httpx.AsyncClient) -> None:
+    assert (await client.get("/api/v1/node")).headers["content-security-policy"].startswith("sandbox;")
+
+
 @pytest.mark.parametrize("path", ["/", "/ui/", "/ui/assets/index-a1b2.js"])
 async def test_rejects_foreign_host(anonymous_client: httpx.AsyncClient, path: str) -> None:
     response = await anonymous_client.get(path, headers={"Host": "evil.example.com"})

@@ -8,7 +8,7 @@ import pytest
 
 from iarnet.config.sections import SocketAddress
 from iarnet.errors import PortTaken
-from workers.process.api_server import _bind_socket, format_docs_url, reserve_other_loopback
+from workers.process.api_server import _bind_socket, describe_console_link, format_docs_url, reserve_other_loopback
 
 
 async def test_connections_have_tcp_nodelay() -> None:
@@ -30,6 +30,13 @@ def test_docs_url_includes_token_only_on_terminal(
 ) -> None:
     monkeypatch.setattr(sys.stdout, "isatty", lambda: terminal)
     assert format_docs_url("http://here", "t") == expected
+
+
+@pytest.mark.parametrize("terminal", [True, False])
+def test_console_link_includes_token_only_on_terminal(monkeypatch: pytest.MonkeyPatch, terminal: bool) -> None:
+    monkeypatch.setattr(sys.stdout, "isatty", lambda: terminal)
+    link = describe_console_link("http://here", "secret+1")
+    assert link == "http://here/ui/#token=secret%2B1" if terminal else "secret" not in link
 
 
 def test_nobody_else_can_listen_on_the_other_loopback_address() -> None:
