@@ -93,7 +93,7 @@ def test_markup_stays_text(node: NodeProcess, page: Page, tmp_path: Path) -> Non
     expect(page.get_by_role("dialog")).to_have_count(0)
     page.goto("/ui/apps?search=markup-card")
     card = page.get_by_role("group", name="markup-card")
-    for text in (f"About {MARKUP}", "Worker", "Never deployed"):
+    for text in (f"About {MARKUP}", "Not analyzed", "Never deployed"):
         expect(card).to_contain_text(text)
     expect(page.locator("main img, main b")).to_have_count(0)
     assert_accessible(page)
@@ -102,7 +102,7 @@ def test_markup_stays_text(node: NodeProcess, page: Page, tmp_path: Path) -> Non
 @pytest.mark.slow
 def test_scale_roll_back_stop_and_delete(node: NodeProcess, page: Page, tmp_path: Path, take_screenshots) -> None:
     app = "storefront"
-    parts = (server(depends_on="[ledger]"), worker("ledger", volumes='["data:/data"]'))
+    parts = (server(needs="[ledger]"), worker("ledger", volumes='["data:/data"]'))
     source = application(tmp_path / "app", *parts)
     import_app(node, app, source, description="Product catalog, cart and checkout", ref="main")
     assert deploy(node, app) == "succeeded"
@@ -163,7 +163,7 @@ def test_scale_roll_back_stop_and_delete(node: NodeProcess, page: Page, tmp_path
 
 
 @pytest.mark.slow
-def test_variables_secrets_and_domains(node: NodeProcess, page: Page, tmp_path: Path, take_screenshots) -> None:
+def test_variables_and_secrets(node: NodeProcess, page: Page, tmp_path: Path, take_screenshots) -> None:
     app = "billing"
     source = application(tmp_path / "app", server())
     import_app(node, app, source, description="Invoices and payment webhooks")
@@ -196,14 +196,22 @@ def test_variables_secrets_and_domains(node: NodeProcess, page: Page, tmp_path: 
     confirm(page, node, app, "Remove", f"iarnet env unset {app} MODE --component web")
     expect(page.get_by_role("row", name="MODE")).to_have_count(0)
 
-    open_tab(page, "Domains")
+
+@pytest.mark.slow
+def test_domains_and_failure_banner(node: NodeProcess, page: Page, tmp_path: Path, take_screenshots) -> None:
+    app = "handbook"
+    source = application(tmp_path / "app", server())
+    import_app(node, app, source, description="Internal documentation")
+    assert deploy(node, app) == "succeeded"
+    page.goto(f"/ui/apps/{app}/domains")
+    dialog = page.get_by_role("dialog")
     click(page, "Add domain")
-    dialog.get_by_label("Domain").fill("billing.localhost")
+    dialog.get_by_label("Domain").fill("handbook.localhost")
     assert_accessible(page)
     click(dialog, "Add domain")
-    expect(page.get_by_role("row", name="billing.localhost")).to_contain_text("web:8080")
+    expect(page.get_by_role("row", name="handbook.localhost")).to_contain_text("web:8080")
     take_screenshots("app-domains", f"/ui/apps/{app}/domains", wait_for_content)
-    click(page, "Remove billing.localhost")
+    click(page, "Remove handbook.localhost")
     click(dialog, "Remove")
     expect(page.get_by_text("No domains")).to_be_visible()
 
@@ -212,6 +220,9 @@ def test_variables_secrets_and_domains(node: NodeProcess, page: Page, tmp_path: 
     expect(page.get_by_role("alert")).to_contain_text("failed and was rolled back")
     assert_accessible(page)
     take_screenshots("app-failure", f"/ui/apps/{app}/revisions", wait_for_content)
+    open_tab(page, "Revisions")
+    page.get_by_role("link", name="View code changes").click()
+    expect(page.get_by_text("iarnet.yaml").first).to_be_visible()
     page.get_by_role("link", name="View failed deployment").click()
     expect(page).to_have_url(re.compile(rf"/deployments/{app}\.\d+$"))
 
@@ -246,6 +257,17 @@ def test_bulk_actions_report_each_result(node: NodeProcess, page: Page, tmp_path
 
     run_on_all("Delete", "2 succeeded, 0 failed, 0 skipped")
     assert node.api("GET", "/api/v1/apps?search=batch-").json()["total"] == 0
+
+
+@pytest.mark.slow
+def test_quick_import_continues_with_the_analysis(page: Page, tmp_path: Path) -> None:
+    source = application(tmp_path / "quick-import", worker("thumbnails"))
+    page.goto("/ui/apps")
+    click(page, "Quick import")
+    page.get_by_label("Git repository URL").fill(source.url)
+    page.keyboard.press("Enter")
+    expect(page).to_have_url(re.compile(r"/ui/import\?app=quick-import$"))
+    expect(page.get_by_text("thumbnails").first).to_be_visible()
 
 
 @pytest.mark.slow

@@ -1,6 +1,7 @@
 import { useState } from "react";
 import { useNavigate } from "react-router";
 import { Checkbox, ConfirmDialog, toast } from "@/components";
+import { getRunPath } from "../deployments/follow";
 import { startAction } from "./actions";
 import { type Action, getCliArguments } from "./lifecycle";
 import { useT } from "./locales";
@@ -23,8 +24,9 @@ export function ActionDialog({ action, app, component, onClose }: ActionDialogPr
   const options = { component, fetch, deleteData };
   const name = component ?? app;
   async function confirm() {
-    await startAction(action, app, options);
-    toast.info(t(`action.${action}.started`, { name }));
+    const run = await startAction(action, app, options);
+    if (action === "deploy") await navigate(getRunPath(run));
+    else toast.info(t(`action.${action}.started`, { name }));
     if (action === "delete") await navigate("/apps");
     refreshApp(app);
   }

@@ -1,7 +1,8 @@
 import { ArrowRight } from "lucide-react";
 import { Link, useMatch } from "react-router";
 import { Alert, Button, InlineCode } from "@/components";
-import { getDeploymentPath, getFailedDeployment } from "./lifecycle";
+import { getDeploymentPath } from "../deployments/follow";
+import { getFailedDeployment } from "./lifecycle";
 import { useT } from "./locales";
 import type { App } from "./queries";
 
@@ -15,7 +16,7 @@ export function DeploymentBanner({ app }: { app: App }) {
   const values = { cause: t(`cause.${deployment.cause}`), number: deployment.number };
   const action = (
     <Button asChild size="sm" className="-my-1">
-      <Link to={getDeploymentPath(deployment)}>
+      <Link to={getDeploymentPath(deployment.id)}>
         {t(failed ? "banner.diagnose" : "banner.follow")}
         <ArrowRight />
       </Link>

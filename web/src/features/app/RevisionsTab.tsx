@@ -124,7 +124,7 @@ function Comparison({ app, revisions, selected }: { app: App; revisions: readonl
       )}
       {base && base.commit !== selected.commit && (
         <Button asChild>
-          <Link to={withQuery(`/apps/${app.name}/code`, { base: base.commit, commit: selected.commit })}>
+          <Link to={withQuery(`/apps/${app.name}/code`, { from: base.commit, to: selected.commit })}>
             <FileDiff />
             {t("revisions.codeDiff")}
           </Link>

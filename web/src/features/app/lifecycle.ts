@@ -34,11 +34,6 @@ export function getCliArguments(action: Action, app: string, options: ActionOpti
   return [action, app, action === "restart" && options.component];
 }
 
-/** Return the route of a deployment's page. */
-export function getDeploymentPath(deployment: { app: string; id: string }): string {
-  return `/apps/${deployment.app}/deployments/${deployment.id}`;
-}
-
 /** Return the latest deployment if it failed, whether or not it was rolled back. */
 export function getFailedDeployment({ deployment }: Pick<App, "deployment">) {
   return deployment && ["failed", "rolled-back"].includes(deployment.status) ? deployment : undefined;

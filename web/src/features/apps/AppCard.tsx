@@ -3,16 +3,10 @@ import { memo } from "react";
 import { Link } from "react-router";
 import { Button, Card, Checkbox, ExternalLink, RelativeTime, StatusBadge } from "@/components";
 import { cn } from "@/lib/cn";
-import {
-  type Action,
-  getDeploymentPath,
-  getFailedDeployment,
-  getRunAction,
-  isActive,
-  isChanging,
-} from "../app/lifecycle";
+import { type Action, getFailedDeployment, getRunAction, isActive, isChanging } from "../app/lifecycle";
 import { useT as useAppT } from "../app/locales";
 import type { App } from "../app/queries";
+import { getDeploymentPath } from "../deployments/follow";
 import { useT } from "./locales";
 
 export interface CardHandlers {
@@ -81,7 +75,7 @@ export const AppCard = memo(function AppCard({
       <div className="flex h-11 shrink-0 items-center gap-3 border-t pr-3 pl-4 text-xs *:relative *:z-1">
         {failed ? (
           <Link
-            to={getDeploymentPath(failed)}
+            to={getDeploymentPath(failed.id)}
             className="inline-flex min-w-0 items-center gap-1.5 text-danger hover:underline"
           >
             <CircleAlert className="size-3.5 shrink-0" />
@@ -92,7 +86,7 @@ export const AppCard = memo(function AppCard({
         )}
         {isChanging(app) && app.deployment ? (
           <Button asChild size="sm" className="ml-auto">
-            <Link to={getDeploymentPath(app.deployment)}>{t("progress")}</Link>
+            <Link to={getDeploymentPath(app.deployment.id)}>{t("progress")}</Link>
           </Button>
         ) : (
           <Button size="sm" className="ml-auto" onClick={() => onAction(app.name, active ? "stop" : getRunAction(app))}>

@@ -23,6 +23,7 @@ import { BulkDialog } from "./BulkDialog";
 import type { BulkAction } from "./bulk";
 import { FILTERS, type Filter, parseFilter } from "./filters";
 import { useT } from "./locales";
+import { QuickImportDialog } from "./QuickImportDialog";
 import { type Criteria, fetchApps, pageQuery } from "./queries";
 import { SelectionBar } from "./SelectionBar";
 import { StatusTiles } from "./StatusTiles";
@@ -50,7 +51,7 @@ export default function AppsPage() {
   const total = query.data?.total ?? 0;
   return (
     <Page>
-      <PageHeader title={t("title")} description={t("description")} actions={<ImportLinks />} />
+      <PageHeader title={t("title")} description={t("description")} actions={<ImportActions />} />
       <StatusTiles counts={query.data?.counts} filter={criteria.filter} onFilter={setStatus} />
       <div className="flex flex-wrap items-center gap-2">
         <SearchInput
@@ -143,22 +144,22 @@ function useSelection(criteria: Criteria) {
   return { selection: state.apps, select, selectAll, clear: () => setState({ scope, apps: NOTHING }) };
 }
 
-function ImportLinks() {
+function ImportActions() {
+  const [importing, setImporting] = useState(false);
   const t = useT();
   return (
     <>
       <Button asChild>
-        <Link to="/import?advanced=1">
+        <Link to="/import">
           <SlidersHorizontal />
           {t("advanced")}
         </Link>
       </Button>
-      <Button asChild variant="primary">
-        <Link to="/import">
-          <Plus />
-          {t("quickImport")}
-        </Link>
+      <Button variant="primary" onClick={() => setImporting(true)}>
+        <Plus />
+        {t("quickImport")}
       </Button>
+      {importing && <QuickImportDialog onClose={() => setImporting(false)} />}
     </>
   );
 }
@@ -167,7 +168,7 @@ function NoApps({ filtered }: { filtered: boolean }) {
   const t = useT();
   const action = (
     <Button asChild>
-      <Link to={filtered ? "/apps" : "/import"}>{t(filtered ? "clearFilters" : "quickImport")}</Link>
+      <Link to={filtered ? "/apps" : "/import"}>{t(filtered ? "clearFilters" : "import")}</Link>
     </Button>
   );
   return (

@@ -223,7 +223,6 @@ export const en = {
     rollbackChanges: "Changes from r{{number}}",
     rollingBack: "Rolling back to r{{number}}",
     changes: "Configuration changes",
-    field: "Setting",
     wholeComponent: "Whole component",
     same: "No differences",
     sameHint: "Both revisions have the same commit and configuration.",
@@ -231,7 +230,6 @@ export const en = {
     firstHint: "Each later deployment creates a revision that you can compare and roll back to.",
     empty: "No revisions",
     emptyHint: "The first deployment creates a revision.",
-    older: "Show older revisions",
     change: {
       added: "Added",
       removed: "Removed",

@@ -224,7 +224,6 @@ export const zh: Translation<typeof en> = {
     rollbackChanges: "相对 r{{number}} 的变更",
     rollingBack: "正在回滚到 r{{number}}",
     changes: "配置变更",
-    field: "配置项",
     wholeComponent: "整个组件",
     same: "没有差异",
     sameHint: "两个版本的提交和配置完全相同。",
@@ -232,7 +231,6 @@ export const zh: Translation<typeof en> = {
     firstHint: "之后的每次部署都会生成新版本，可用于对比和回滚。",
     empty: "暂无版本",
     emptyHint: "首次部署后会生成版本。",
-    older: "显示更早的版本",
     change: {
       added: "新增",
       removed: "移除",

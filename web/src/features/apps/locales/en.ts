@@ -3,6 +3,13 @@ export const en = {
   description: "Everything that this node deploys.",
   quickImport: "Quick import",
   advanced: "Advanced configuration",
+  quick: {
+    effect: "The repository is analyzed first. Nothing is deployed until you have reviewed the result.",
+    url: "Git repository URL",
+    hint: "For a private repository, another branch or a subdirectory, use Advanced configuration.",
+    submit: "Import",
+  },
+  import: "Import an application",
   tile: {
     all: "All applications",
     running: "Running",

@@ -6,6 +6,13 @@ export const zh: Translation<typeof en> = {
   description: "本节点部署的全部应用。",
   quickImport: "快速导入",
   advanced: "高级配置",
+  quick: {
+    effect: "系统会先分析仓库，在你确认结果之前不会部署。",
+    url: "Git 仓库 URL",
+    hint: "私有仓库、其他分支或子目录请使用“高级配置”。",
+    submit: "导入应用",
+  },
+  import: "导入应用",
   tile: {
     all: "应用总数",
     running: "运行中",
