@@ -20,7 +20,7 @@ import { appQuery } from "../app/queries";
 import { getDeploymentPath } from "../deployments/follow";
 import { ComponentCard } from "../orchestration/ComponentCard";
 import type { ApplyChanges, Changes, Draft } from "../orchestration/changes";
-import { DraftError, DraftNotices } from "../orchestration/DraftNotices";
+import { DraftError, DraftNotices, DraftProblems } from "../orchestration/DraftNotices";
 import { usePlannedDeployment } from "../orchestration/deployment";
 import { GraphEditor } from "../orchestration/GraphEditor";
 import { PlanSection } from "../orchestration/PlanSection";
@@ -141,6 +141,7 @@ function ComponentsStep({ draft, apply }: { draft: Draft; apply: ApplyChanges })
   });
   return (
     <>
+      <DraftProblems draft={draft} />
       <DraftNotices draft={draft} apply={apply} />
       <VariablesCard draft={draft} apply={apply} />
       <div className="flex items-center gap-3">

@@ -5,14 +5,16 @@ import { Findings } from "@/components/plan";
 import type { ApplyChanges, Draft } from "./changes";
 import { useT } from "./locales";
 
-/** Show what prevents the deployment of a draft, its warnings, and the components that can be restored. */
+/** Show what prevents the deployment of a draft. */
+export function DraftProblems({ draft }: { draft: Draft }) {
+  return draft.problems.map((problem) => <Problem key={problem.message} error={problem} />);
+}
+
+/** Show the warnings of a draft, and the components that can be restored. */
 export function DraftNotices({ draft, apply }: { draft: Draft; apply: ApplyChanges }) {
   const t = useT();
   return (
     <>
-      {draft.problems.map((problem) => (
-        <Problem key={problem.message} error={problem} />
-      ))}
       <Findings warnings={draft.warnings} />
       {draft.removed.length > 0 && (
         <Alert

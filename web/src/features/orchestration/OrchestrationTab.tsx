@@ -7,7 +7,7 @@ import type { GraphNode } from "@/components/graph";
 import { formatCommit } from "@/lib/format";
 import { useApp } from "../app/queries";
 import type { Changes, Draft } from "./changes";
-import { DraftError, DraftNotices } from "./DraftNotices";
+import { DraftError, DraftNotices, DraftProblems } from "./DraftNotices";
 import { usePlannedDeployment } from "./deployment";
 import { ExportDialog } from "./ExportDialog";
 import { GraphEditor } from "./GraphEditor";
@@ -86,6 +86,7 @@ export default function OrchestrationTab() {
           {t("missingHint")}
         </Alert>
       )}
+      {draft && <DraftProblems draft={draft} />}
       {draft && <GraphEditor draft={draft} apply={apply} decorate={decorate} />}
       {draft && <DraftNotices draft={draft} apply={apply} />}
       {draft && dialog === "plan" && <PlanDialog draft={draft} changes={changes} onStarted={clear} onClose={close} />}

@@ -1,10 +1,11 @@
+import { quoteArgument } from "@/lib/cli";
 import type { Component, Draft } from "./changes";
 
 /** The editable fields by override name: how to read each, and the name of its fact in an analysis. */
 export const FIELDS = {
   kind: { fact: "kind", read: (c) => c.kind },
   image: { fact: "image", read: (c) => c.image ?? "" },
-  command: { fact: "start_command", read: (c) => c.start_command ?? c.command?.join(" ") ?? "" },
+  command: { fact: "start_command", read: (c) => c.start_command ?? c.command?.map(quoteArgument).join(" ") ?? "" },
   port: { fact: "ports", read: (c) => String(c.ports[0]?.port ?? "") },
   publish: { fact: "publish", read: readPublish },
   "health.path": { fact: "health", read: (c) => (c.health?.type === "http" ? c.health.path : "") },
