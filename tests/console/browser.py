@@ -50,7 +50,10 @@ def launch_chromium() -> Iterator[Browser]:
     with sync_playwright() as playwright:
         # Chromium refuses to use its sandbox as root.
         browser = playwright.chromium.launch(
-            executable_path=program, chromium_sandbox=os.geteuid() != 0, args=["--disable-gpu", "--disable-quic"]
+            executable_path=Path(__file__).with_name("chromium_launcher.py"),
+            env={**os.environ, "IARNET_TEST_CHROMIUM": program},
+            chromium_sandbox=os.geteuid() != 0,
+            args=["--disable-gpu", "--disable-quic"],
         )
         try:
             yield browser

@@ -60,7 +60,8 @@ export function EditDialog({ draft, component, apply, onClose }: EditDialogProps
     );
   const describe = (field: FieldName, label: string, fallback?: string) => {
     const evidence = findEvidence(draft, [`${name}.${FIELDS[field].fact}`]);
-    const found = current[field] && evidence && !isOverride(evidence) && t("foundIn", { location: formatLocation(evidence) });
+    const found =
+      current[field] && evidence && !isOverride(evidence) && t("foundIn", { location: formatLocation(evidence) });
     return {
       label,
       hint: isOverridden(field) ? reset(field) : found || fallback,
