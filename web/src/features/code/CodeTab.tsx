@@ -1,3 +1,69 @@
+import { useQuery } from "@tanstack/react-query";
+import { FileCode } from "lucide-react";
+import { useEffect } from "react";
+import { useBlocker, useParams, useSearchParams } from "react-router";
+import { Button, Card, Dialog, EmptyState, QueryState } from "@/components";
+import { CodeBrowser } from "./CodeBrowser";
+import { DiffView } from "./DiffView";
+import { useT } from "./locales";
+import { branchQuery } from "./queries";
+import { useDrafts } from "./useDrafts";
+
+/** Show an application's code, or a diff if the address has the parameter `from`. */
 export default function CodeTab() {
-  return null;
+  const { app = "" } = useParams();
+  return <Code key={app} app={app} />;
+}
+
+function Code({ app }: { app: string }) {
+  const t = useT();
+  const [params] = useSearchParams();
+  const drafts = useDrafts();
+  const query = useQuery(branchQuery(app));
+  return (
+    <div className="flex flex-col gap-3">
+      <QueryState query={query}>
+        {(branch) =>
+          !branch.latest ? (
+            <Card>
+              <EmptyState icon={FileCode} title={t("notImported")} description={t("notImportedHint")} />
+            </Card>
+          ) : params.has("from") ? (
+            <DiffView app={app} branch={branch} />
+          ) : (
+            <CodeBrowser app={app} branch={branch} drafts={drafts} />
+          )
+        }
+      </QueryState>
+      {drafts.files.size > 0 && <UnsavedChangesGuard count={drafts.files.size} />}
+    </div>
+  );
+}
+
+function UnsavedChangesGuard({ count }: { count: number }) {
+  const t = useT();
+  const blocker = useBlocker(({ currentLocation, nextLocation }) => currentLocation.pathname !== nextLocation.pathname);
+  useEffect(() => {
+    const askFirst = (event: Event) => event.preventDefault();
+    window.addEventListener("beforeunload", askFirst);
+    return () => window.removeEventListener("beforeunload", askFirst);
+  }, []);
+  const footer = (
+    <>
+      <Button onClick={() => blocker.reset?.()}>{t("keepEditing")}</Button>
+      <Button variant="danger" onClick={() => blocker.proceed?.()}>
+        {t("leave")}
+      </Button>
+    </>
+  );
+  return (
+    <Dialog
+      size="sm"
+      open={blocker.state === "blocked"}
+      onOpenChange={() => blocker.reset?.()}
+      title={t("leaveTitle")}
+      description={t("leaveHint", { count })}
+      footer={footer}
+    />
+  );
 }
