@@ -3,7 +3,16 @@ import { ArrowLeft, ArrowRightLeft, Binary, Equal } from "lucide-react";
 import { useMemo } from "react";
 import { Link, useSearchParams } from "react-router";
 import type { Schemas } from "@/api/client";
-import { Button, Card, CopyCliCommand, EmptyState, ErrorState, IconButton, LoadingState, QueryState } from "@/components";
+import {
+  Button,
+  Card,
+  CopyCliCommand,
+  EmptyState,
+  ErrorState,
+  IconButton,
+  LoadingState,
+  QueryState,
+} from "@/components";
 import { formatCommit, formatNumber } from "@/lib/format";
 import { useQueryParam } from "@/lib/hooks";
 import { DiffEditor } from "./editors";

@@ -127,7 +127,9 @@ function RowContent({ row, file }: { row: TreeRow; file?: FileInfo }) {
     <>
       <ChevronRight className={cn("size-3.5 shrink-0 text-muted", row.expanded && "rotate-90", file && "invisible")} />
       <Icon className="size-4 shrink-0 text-muted" />
-      <span className={cn("flex-1 truncate", file?.status === "deleted" && "line-through")}>{formatPath(row.name)}</span>
+      <span className={cn("flex-1 truncate", file?.status === "deleted" && "line-through")}>
+        {formatPath(row.name)}
+      </span>
       {file?.status && <StatusMark status={file.status} />}
     </>
   );

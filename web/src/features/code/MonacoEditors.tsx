@@ -76,11 +76,12 @@ export function DiffEditor({ path, before, after, beforeLabel, afterLabel }: Dif
       ignoreTrimWhitespace: false,
       renderOverviewRuler: false,
       renderGutterMenu: false,
+      originalAriaLabel: beforeLabel,
+      modifiedAriaLabel: afterLabel,
       renderSideBySideInlineBreakpoint: 720,
     });
     const comparison = created.createViewModel({ original, modified });
     created.setModel(comparison);
-    created.updateOptions({ originalAriaLabel: beforeLabel, modifiedAriaLabel: afterLabel });
     created.revealFirstDiff();
     return () => {
       // In any other order, a comparison that is still running fails with an uncaught error.

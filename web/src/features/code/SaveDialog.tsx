@@ -53,7 +53,12 @@ export function SaveDialog({ app, drafts, onClose }: { app: string; drafts: Draf
       cli={["code", "save", app, "--message", message, "--parent", parent, ...options, separator, ...paths]}
     >
       <Field label={t("message")}>
-        <Input maxLength={200} placeholder={suggestion} value={typed} onChange={(event) => setTyped(event.target.value)} />
+        <Input
+          maxLength={200}
+          placeholder={suggestion}
+          value={typed}
+          onChange={(event) => setTyped(event.target.value)}
+        />
       </Field>
       <ul aria-label={t("files")} className="divide-y rounded-md border">
         {files.map(({ path, status }) => (

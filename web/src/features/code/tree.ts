@@ -47,7 +47,15 @@ export function listRows(root: Directory, isExpanded: (path: string) => boolean)
       if (expanded) visit(child, `${path}/`, depth + 1);
     }
     for (const name of files.toSorted(collator.compare)) {
-      rows.push({ path: prefix + name, name, depth, directory: false, expanded: false, position: ++position, siblings });
+      rows.push({
+        path: prefix + name,
+        name,
+        depth,
+        directory: false,
+        expanded: false,
+        position: ++position,
+        siblings,
+      });
     }
   }
   visit(root, "", 0);

@@ -30,6 +30,6 @@ export function useDrafts() {
 }
 
 /** Return how a draft changes its file. */
-export function getDraftStatus({ original, text }: Draft) {
+export function getDraftStatus({ original, text }: Draft): "added" | "deleted" | "modified" {
   return original === null ? "added" : text === null ? "deleted" : "modified";
 }
