@@ -135,7 +135,7 @@ def test_unsaved_changes_survive_navigation_and_a_conflict(
     expect(get_file(page, "theirs.txt")).to_be_visible()
     save_changes(page, "Mine")
     expect(page.get_by_label("Version")).to_contain_text("2 edits")
-    assert node.ok("code", "cat", "code-conflict", "Dockerfile", "--at", "edits").stdout == f"{DOCKERFILE}# mine"
+    assert node.ok("code", "cat", "code-conflict", "Dockerfile", "--at", "edits").out == f"{DOCKERFILE}# mine"
 
 
 @pytest.mark.slow

@@ -30,16 +30,16 @@ def test_life_cycle_of_an_edit(tmp_path: Path, docker_url: str) -> None:
         node.ok("deploy", upstream.url)
         save("index.html", "edit")
         save("Dockerfile", f"{DOCKERFILE}RUN false\n")
-        assert "BuildFailed" in node.cli("code", "deploy", "edited").stderr
-        assert "BuildFailed" in node.cli("retry", "edited").stderr
+        assert "BuildFailed" in node.cli("code", "deploy", "edited").err
+        assert "BuildFailed" in node.cli("retry", "edited").err
         assert read_page() == "upstream"
 
         head = save("Dockerfile", DOCKERFILE)
         node.down()
         shutil.rmtree(node.data / "workspaces")
         node.up()
-        assert "RefNotFound" in node.cli("deploy", "edited", "--ref", head).stderr
-        assert "-upstream\n" in node.ok("code", "diff", "edited").stdout
+        assert "RefNotFound" in node.cli("deploy", "edited", "--ref", head).err
+        assert "-upstream\n" in node.ok("code", "diff", "edited").out
         node.ok("code", "deploy", "edited")
         assert read_page() == "edit"
         node.ok("env", "set", "edited", "A=1")
@@ -53,15 +53,15 @@ def test_life_cycle_of_an_edit(tmp_path: Path, docker_url: str) -> None:
         until(lambda: read_page() == "edit", "the edit to be served again")
 
         upstream.write("index.html", "newer").commit()
-        assert "replaces the edits" in node.ok("deploy", "edited").stdout
+        assert "replaces the edits" in node.ok("deploy", "edited").out
         assert read_page() == "newer"
         log = node.ok("code", "log", "edited")
-        assert head in log.stdout
-        assert "not on the latest import" in log.stderr
-        assert "Subject: [PATCH] Edit index.html" in node.ok("code", "patch", "edited").stdout
+        assert head in log.out
+        assert "not on the latest import" in log.err
+        assert "Subject: [PATCH] Edit index.html" in node.ok("code", "patch", "edited").out
         node.ok("code", "discard", "edited", "--yes")
-        assert node.ok("code", "log", "edited").stdout == "No edits.\n"
+        assert node.ok("code", "log", "edited").out == "No edits.\n"
         node.ok("rollback", "edited")
         assert read_page() == "edit"
-        assert node.ok("code", "ls", "edited").stdout == "Dockerfile\nindex.html\n"
-        assert node.ok("code", "cat", "edited", "index.html").stdout == "edit"
+        assert node.ok("code", "ls", "edited").out == "Dockerfile\nindex.html\n"
+        assert node.ok("code", "cat", "edited", "index.html").out == "edit"

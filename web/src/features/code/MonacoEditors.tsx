@@ -76,10 +76,10 @@ export function DiffEditor({ path, before, after, beforeLabel, afterLabel }: Dif
       ignoreTrimWhitespace: false,
       renderOverviewRuler: false,
       renderGutterMenu: false,
-      originalAriaLabel: beforeLabel,
-      modifiedAriaLabel: afterLabel,
       renderSideBySideInlineBreakpoint: 720,
     });
+    keepLabel(created.getOriginalEditor(), beforeLabel);
+    keepLabel(created.getModifiedEditor(), afterLabel);
     const comparison = created.createViewModel({ original, modified });
     created.setModel(comparison);
     created.revealFirstDiff();
@@ -89,6 +89,15 @@ export function DiffEditor({ path, before, after, beforeLabel, afterLabel }: Dif
     };
   }, [container, path, before, after, beforeLabel, afterLabel]);
   return <div ref={container} className="absolute inset-0" />;
+}
+
+/** Label one side of a diff. The diff editor clears the labels of its own options whenever its layout changes. */
+function keepLabel(side: editor.ICodeEditor, ariaLabel: string): void {
+  const apply = () => {
+    if (side.getOption(editor.EditorOption.ariaLabel) !== ariaLabel) side.updateOptions({ ariaLabel });
+  };
+  side.onDidChangeConfiguration(apply);
+  apply();
 }
 
 function useContainer() {
