@@ -28,7 +28,7 @@ export function Workbench({ files, selected, expandAll, action, summary, childre
     return wanted ? new Map([...files].filter(([each]) => each.toLowerCase().includes(wanted))) : files;
   }, [files, filter]);
   return (
-    <Card className="flex h-[calc(100dvh-18rem)] min-h-112 overflow-hidden">
+    <Card className="flex min-h-0 flex-1 overflow-hidden">
       <div className={cn("flex w-full shrink-0 flex-col md:w-64 md:border-r xl:w-72", path && "max-md:hidden")}>
         <div className="flex gap-1 p-2">
           <SearchInput

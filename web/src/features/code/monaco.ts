@@ -51,6 +51,7 @@ export const EDITOR_OPTIONS = {
   automaticLayout: true,
   fontFamily: getComputedStyle(document.documentElement).getPropertyValue("--font-mono"),
   fontSize: 13,
+  hideCursorInOverviewRuler: true,
   lineHeight: 20,
   lineNumbersMinChars: 4,
   minimap: { enabled: false },
@@ -97,7 +98,6 @@ export function createModel(path: string, text: string): editor.ITextModel {
   const similar = SIMILAR_LANGUAGES.find(([pattern]) => pattern.test(name));
   const model = editor.createModel(text, known?.id ?? similar?.[1] ?? "plaintext");
   model.setEOL(editor.EndOfLineSequence.LF);
-  model.updateOptions({ bracketColorizationOptions: { enabled: false, independentColorPoolPerBracketType: false } });
   return model;
 }
 
@@ -123,6 +123,9 @@ export function applyTheme(theme: Theme): void {
       "diffEditor.removedLineBackground": color("danger-soft"),
       "diffEditor.removedTextBackground": `${color("danger")}22`,
       "diffEditor.unchangedRegionBackground": color("subtle"),
+      "editorBracketHighlight.foreground1": color("muted"),
+      "editorBracketHighlight.foreground2": color("accent"),
+      "editorBracketHighlight.foreground3": color("info"),
       focusBorder: color("accent"),
     },
   });
