@@ -60,8 +60,8 @@ def print_file(
 def show_diff(
     ctx: typer.Context,
     app: AppArgument,
-    old: Annotated[str, typer.Argument(metavar="[FROM]", help=_VERSION_HELP)] = "deployed",
-    new: Annotated[str, typer.Argument(metavar="[TO]", help="A version, like FROM.")] = "edits",
+    old: Annotated[str, typer.Argument(metavar="FROM", help=_VERSION_HELP)] = "deployed",
+    new: Annotated[str, typer.Argument(metavar="TO", help="A version, like FROM.")] = "edits",
 ) -> None:
     """Show the diff between two revisions or commits."""
     session = get_session(ctx)
@@ -151,7 +151,7 @@ def print_patch(ctx: typer.Context, app: AppArgument, at: AtOption = "edits") ->
 
 
 def discard_edits(ctx: typer.Context, app: AppArgument, yes: YesOption = False) -> None:
-    """Discard the edits. What is deployed keeps running."""
+    """Discard the edits; what is deployed keeps running."""
     session = get_session(ctx)
     head = _get_branch(session, app)["head"]
     confirm_action(session, f"Discard the edits of {app}?", yes=yes)

@@ -162,7 +162,7 @@ def edit_provider(
         ),
     ] = None,
 ) -> None:
-    """Change a registered provider's name, description, location, labels or credentials.
+    """Change a provider's details, labels or credentials.
 
     New credentials are tested first. Running instances are not affected.
     """
