@@ -48,7 +48,8 @@ def test_measures_a_running_application_and_operates_it(
     node: NodeProcess, page: Page, docker_url: str, tmp_path: Path
 ) -> None:
     page.goto(f"/ui/status?refresh=never&q={APP}")
-    node.ok("deploy", str(busybox.application(tmp_path / APP, busybox.server(), busybox.worker("jobs")).path))
+    source = busybox.application(tmp_path / APP, busybox.server(), busybox.worker("jobs"))
+    node.ok("deploy", source.url, "--name", APP)
     row = page.get_by_role("row").filter(has_text=APP)
     expect(row).to_contain_text(re.compile("Running.*local"))  # pushed, because the page does not poll
 
@@ -156,7 +157,7 @@ def _choose(row: Locator, item: str) -> None:
 
 async def _fill_store(node: NodeProcess) -> None:
     """Store the applications. Of each hundred, one has exited and one runs after a failed deployment."""
-    store = await open_store(node.environment.get("IARNET_DATABASE_URL") or f"sqlite:///{node.data}/iarnet.db", _now)
+    store = await open_store(f"sqlite:///{node.data}/iarnet.db", _now)
     try:
         info = ProviderInfo(id="rack", name="Rack", type="docker", home="elsewhere")
         await store.providers.save_state(provider_state(ManualClock()).model_copy(update={"info": info}))
