@@ -77,7 +77,7 @@ class TrafficReading(Value):
 
 
 class UsageReport(Value):
-    """What one provider, or the gateways of one node, measured in the `over_s` seconds before `time`.
+    """The measurements of one provider, or of one node's gateways, for the `over_s` seconds before `time`.
 
     Attributes:
         source: The provider's ID or the node's name.

@@ -67,7 +67,9 @@ def test_measures_a_running_application_and_operates_it(
     expect(row).to_contain_text("B/s")
     _choose(row, "View metrics")
     for name in ("CPU", "Memory", "Network", "Requests", "Error rate", "Latency"):
-        expect(page.get_by_role("img", name=name, exact=True)).to_have_accessible_description(re.compile("web.*latest"))
+        expect(page.get_by_role("img", name=name, exact=True)).to_have_accessible_description(
+            re.compile("web.*latest")
+        )
     assert_accessible(page)
     provider = node.api("GET", "/api/v1/providers/local/usage").json()
     assert provider["machine"]["memory_bytes"] > provider["applications"]["memory_bytes"] > 0

@@ -371,7 +371,7 @@ def test_status_shows_only_tail_of_failure_log(call, monkeypatch):
     log = [f"line {number}" for number in range(30)]
     failure = {"code": "InstanceExited", "message": "exited", "component": "web", "hint": "", "log": log}
     status["deployment"]["failure"] = failure
-    monkeypatch.setattr(ApiClient, "get", lambda *_, **__: status)
+    monkeypatch.setattr(ApiClient, "get", lambda _, *path, **__: status["usage"] if "usage" in path else status)
 
     shown = [line for line in call("status", "shop").stdout.splitlines() if line.startswith("  | ")]
 
@@ -381,7 +381,7 @@ def test_status_shows_only_tail_of_failure_log(call, monkeypatch):
 def test_status_lists_each_provider_of_a_component_once(call, monkeypatch):
     status = document(call("status", "shop", "--json"))
     status["components"][0]["instances"] = [{"provider_id": id, "state": "running"} for id in ("a", "b", "a")]
-    monkeypatch.setattr(ApiClient, "get", lambda *_, **__: status)
+    monkeypatch.setattr(ApiClient, "get", lambda _, *path, **__: status["usage"] if "usage" in path else status)
 
     assert "  a, b  " in call("status", "shop").stdout
 

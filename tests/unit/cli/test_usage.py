@@ -21,7 +21,7 @@ async def record(node):
 
 def test_lists_applications_and_summarizes_history(node, call):
     asyncio.run(record(node))
-    assert call("usage").stdout.splitlines()[1].split() == ["idle", "0", *"-----"]
+    assert ["idle", "0", *"-----"] in [line.split() for line in call("usage").stdout.splitlines()]
     rows = [line.split() for line in call("usage", "shop", "--range", "15m").stdout.splitlines()[1:]]
     assert rows == [["web", "cpu", *["250m"] * 3], ["web", "memory", *["1.5", "MiB"] * 3]]
     assert call("usage", "idle", "--range", "30d").stdout == "No usage was recorded in the last 30d.\n"

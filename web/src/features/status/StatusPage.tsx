@@ -46,7 +46,12 @@ export default function StatusPage() {
       <label htmlFor={intervalId} className="text-[13px] text-muted">
         {t("autoRefresh")}
       </label>
-      <Select id={intervalId} className="w-34" value={interval} onChange={(event) => chooseInterval(event.target.value)}>
+      <Select
+        id={intervalId}
+        className="w-34"
+        value={interval}
+        onChange={(event) => chooseInterval(event.target.value)}
+      >
         {INTERVALS.map((each) => (
           <option key={each} value={each}>
             {t(`intervals.${each}`)}

@@ -1,16 +1,7 @@
 import { ChartLine, Ellipsis, RotateCw, ScrollText, Square } from "lucide-react";
 import { memo } from "react";
 import { Link } from "react-router";
-import {
-  Badge,
-  Button,
-  DropdownMenu,
-  MenuItem,
-  MenuSeparator,
-  Meter,
-  StatusBadge,
-  Td,
-} from "@/components";
+import { Badge, Button, DropdownMenu, MenuItem, MenuSeparator, Meter, StatusBadge, Td } from "@/components";
 import { isChanging } from "@/features/app/lifecycle";
 import { formatBytes, formatDuration, formatPercent } from "@/lib/format";
 import { useT } from "./locales";

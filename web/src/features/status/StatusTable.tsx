@@ -35,7 +35,11 @@ export function StatusTable({ apps }: { apps: readonly AppStatus[] }) {
       tabIndex={0}
       className="relative max-h-[max(24rem,calc(100dvh-20rem))] scroll-pt-9 overflow-auto rounded-b-lg [overflow-anchor:none]"
     >
-      <table aria-label={t("table")} aria-rowcount={apps.length + 1} className="w-full table-fixed text-left md:min-w-264">
+      <table
+        aria-label={t("table")}
+        aria-rowcount={apps.length + 1}
+        className="w-full table-fixed text-left md:min-w-264"
+      >
         <thead className="sticky top-0 z-10 bg-surface shadow-[0_1px_var(--color-line)]">
           <tr aria-rowindex={1}>
             {COLUMNS.map(({ key, className }) => (
@@ -63,6 +67,5 @@ export function StatusTable({ apps }: { apps: readonly AppStatus[] }) {
 }
 
 function Spacer({ height }: { height: number }) {
-  // biome-ignore lint/a11y/noAriaHiddenOnFocusable: a table row cannot get focus
   return height > 0 && <tr aria-hidden style={{ height }} />;
 }
