@@ -71,7 +71,7 @@ def test_measures_a_running_application_and_operates_it(
             re.compile("web.*latest")
         )
     assert_accessible(page)
-    provider = node.api("GET", "/api/v1/providers/local/usage").json()
+    provider = node.api("GET", "/api/v1/providers/local-docker/usage").json()
     assert provider["machine"]["memory_bytes"] > provider["applications"]["memory_bytes"] > 0
 
     engine = docker.DockerClient(docker_url)
@@ -84,7 +84,7 @@ def test_measures_a_running_application_and_operates_it(
     expect(cells.nth(4)).to_have_text("1")
     expect(cells.nth(1)).to_have_text("Running")
     assert re.search(r"jobs +worker +running +1/1 +\w+s +1 +local", node.ok("status", APP).stdout)
-    assert re.search(r"web-r1-0 +local +running +\w+s +0 +\d+m +[\d.]+ [KM]iB", node.ok("usage", APP).stdout)
+    assert re.search(r"web-r1-0 +local-docker +running +\w+s +0 +\d+m +[\d.]+ [KM]iB", node.ok("usage", APP).stdout)
 
     page.go_back()
     expect(row).to_contain_text("1 restart")
