@@ -176,8 +176,9 @@ async def _fill_store(node: NodeProcess) -> None:
             usage = Usage(cpu_millis=number * 173 % 900, memory_bytes=(40 + number * 29 % 80) * MIB)
             readings.append(InstanceReading(**identity, component="web", replica=0, usage=usage))
         await _record_history(store)
-        # A long interval keeps the report current for the rest of the tests.
-        report = UsageReport(kind="provider", source="rack", time=_now(), over_s=120, instances=readings)
+        # Dated ahead, so that it is current for eleven minutes and leaves the recorded history as it is.
+        time = _now() + timedelta(minutes=5)
+        report = UsageReport(kind="provider", source="rack", time=time, over_s=120, instances=readings)
         await store.usage.record(report)
     finally:
         await store.aclose()

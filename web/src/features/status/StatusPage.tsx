@@ -82,8 +82,9 @@ export default function StatusPage() {
 function Tiles({ apps }: { apps: readonly AppStatus[] }) {
   const t = useT();
   const counts = countStatuses(apps);
+  const total = { count: apps.length, total: formatNumber(apps.length) };
   const tiles = [
-    { key: "running", icon: CircleCheck, tone: "success", hint: t("runningHint", { count: apps.length }) },
+    { key: "running", icon: CircleCheck, tone: "success", hint: t("runningHint", total) },
     { key: "warning", icon: TriangleAlert, tone: "warning", hint: t("warningHint") },
     { key: "error", icon: CircleX, tone: "danger", hint: t("errorHint") },
     { key: "instances", icon: Boxes, tone: "accent", hint: t("instancesHint", { count: counts.nodes }) },

@@ -9,7 +9,7 @@ export const zh: Translation<typeof en> = {
   error: "错误",
   stopped: "已停止",
   instances: "总实例",
-  runningHint_other: "共 {{count}} 个应用",
+  runningHint_other: "共 {{total}} 个应用",
   warningHint: "运行中但存在问题",
   errorHint: "没有健康的实例",
   instancesHint_other: "分布在 {{count}} 个节点",
