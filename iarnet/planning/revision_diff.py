@@ -1,7 +1,6 @@
 """The configuration changes between two revisions, without the values of secrets."""
 
 import json
-import shlex
 from collections.abc import Iterator, Mapping
 from typing import Any, Literal, NamedTuple
 
@@ -86,6 +85,8 @@ def _list_component_settings(revision: Revision, component: Component) -> Iterat
         },
         "depends_on": {e.to: f"{e.type}, {e.condition}" for e in revision.edges if e.from_ == component.name},
     }
+    if component.command and component.command[-1] == component.start_command:
+        del fields["command"]  # it only wraps `start_command` in a shell
     return _flatten(fields)
 
 
@@ -102,11 +103,5 @@ def _flatten(value: Any, path: str = "") -> Iterator[tuple[str, _Setting]]:
         for key, part in value.items():
             yield from _flatten(part, f"{path}.{key}" if path else key)
     elif value not in (None, []):
-        text = _format_value(value)
+        text = value if isinstance(value, str) else json.dumps(value, ensure_ascii=False)
         yield path, _Setting(text, secret=SECRET_REFERENCE.search(text) is not None)
-
-
-def _format_value(value: Any) -> str:
-    if isinstance(value, list) and all(isinstance(part, str) for part in value):
-        return shlex.join(value)
-    return value if isinstance(value, str) else json.dumps(value)

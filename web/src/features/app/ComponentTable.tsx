@@ -10,6 +10,7 @@ import { isActive, isChanging } from "./lifecycle";
 import { useT } from "./locales";
 import type { App } from "./queries";
 import { ScaleDialog } from "./ScaleDialog";
+import { PINNED_ACTIONS } from "./styles";
 
 type Component = Schemas["ComponentView"];
 
@@ -33,7 +34,7 @@ export function ComponentTable({ app, selected, onShowAll }: ComponentTableProps
   return (
     <Card>
       <CardHeader title={t("overview.components")} actions={showAll} />
-      <Table label={t("overview.components")}>
+      <Table className={PINNED_ACTIONS} label={t("overview.components")}>
         <thead>
           <tr>
             <Th>{t("component")}</Th>

@@ -21,6 +21,7 @@ import { formatDateTime } from "@/lib/format";
 import { DomainDialog } from "./DomainDialog";
 import { useT } from "./locales";
 import { refreshApp, useApp } from "./queries";
+import { PINNED_ACTIONS } from "./styles";
 
 const STATE_TONES = { ready: "success", waiting: "info", failed: "danger" } as const;
 
@@ -57,7 +58,7 @@ export default function DomainsTab() {
           domains.length === 0 ? (
             <EmptyState icon={Globe} title={t("domains.empty")} description={t("domains.emptyHint")} />
           ) : (
-            <Table label={t("domains.title")}>
+            <Table className={PINNED_ACTIONS} label={t("domains.title")}>
               <thead>
                 <tr>
                   <Th>{t("domains.host")}</Th>

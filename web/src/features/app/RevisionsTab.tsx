@@ -4,7 +4,6 @@ import { useState } from "react";
 import { Link } from "react-router";
 import { api, type Schemas, unwrap, withQuery } from "@/api/client";
 import {
-  Alert,
   Badge,
   Button,
   Card,
@@ -107,7 +106,8 @@ function Comparison({ app, revisions, selected }: { app: App; revisions: readonl
   const base =
     others.find(({ number }) => number === Number(since)) ?? others.find(({ number }) => number < selected.number);
   // A failed deployment that was not rolled back has left the running revision incomplete.
-  const canRollBack = !selected.runs || getFailedDeployment(app)?.status === "failed";
+  const incomplete = getFailedDeployment(app)?.status === "failed";
+  const offered = [selected, base].find((each) => each?.has_run && (!each.runs || incomplete));
   const actions = (
     <>
       {others.length > 0 && (
@@ -130,10 +130,10 @@ function Comparison({ app, revisions, selected }: { app: App; revisions: readonl
           </Link>
         </Button>
       )}
-      {canRollBack && (
-        <Button disabled={isChanging(app)} onClick={() => setTarget(selected)}>
+      {offered && (
+        <Button disabled={isChanging(app)} onClick={() => setTarget(offered)}>
           <Undo2 />
-          {t("revisions.rollback", { number: selected.number })}
+          {t("revisions.rollback", { number: offered.number })}
         </Button>
       )}
     </>
@@ -170,7 +170,6 @@ function RollbackDialog({ app, target, onClose }: { app: App; target: Revision; 
       cli={["rollback", app.name, "--revision", `r${number}`]}
       onConfirm={rollBack}
     >
-      {!target.has_run && <Alert tone="warning" title={t("revisions.rollbackUnreleased")} />}
       {app.revision > 0 && app.revision !== number && (
         <Card tabIndex={0} className="max-h-[45dvh] overflow-y-auto">
           <h3 className="border-b px-4 py-2 text-xs font-medium text-muted">

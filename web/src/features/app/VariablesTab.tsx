@@ -6,6 +6,7 @@ import { Badge, Button, Card, CardHeader, EmptyState, IconButton, QueryState, Ta
 import { isChanging } from "./lifecycle";
 import { useT } from "./locales";
 import { useApp } from "./queries";
+import { PINNED_ACTIONS } from "./styles";
 import { RemoveVariableDialog, VariableDialog } from "./VariableDialog";
 
 type Variable = Schemas["Variable"];
@@ -40,7 +41,7 @@ export default function VariablesTab() {
           variables.length === 0 ? (
             <EmptyState icon={Braces} title={t("variables.empty")} description={t("variables.emptyHint")} />
           ) : (
-            <Table label={t("variables.title")}>
+            <Table className={PINNED_ACTIONS} label={t("variables.title")}>
               <thead>
                 <tr>
                   <Th>{t("name")}</Th>

@@ -18,6 +18,7 @@ import {
 import { formatBytes } from "@/lib/format";
 import { useT } from "./locales";
 import { refreshApp, useApp } from "./queries";
+import { PINNED_ACTIONS } from "./styles";
 
 type Volume = Schemas["VolumeView"];
 
@@ -40,7 +41,7 @@ export default function VolumesTab() {
           volumes.length === 0 ? (
             <EmptyState icon={HardDrive} title={t("volumes.empty")} description={t("volumes.emptyHint")} />
           ) : (
-            <Table label={t("volumes.title")}>
+            <Table className={PINNED_ACTIONS} label={t("volumes.title")}>
               <thead>
                 <tr>
                   <Th>{t("name")}</Th>

@@ -219,7 +219,6 @@ export const en = {
     rollback: "Roll back to r{{number}}",
     rollbackEffect:
       "The commit and configuration of r{{number}} are deployed again. Data in volumes is not rolled back.",
-    rollbackUnreleased: "This revision has never been deployed successfully.",
     rollbackChanges: "Changes from r{{number}}",
     rollingBack: "Rolling back to r{{number}}",
     changes: "Configuration changes",

@@ -220,7 +220,6 @@ export const zh: Translation<typeof en> = {
     codeDiff: "查看代码变更",
     rollback: "回滚到 r{{number}}",
     rollbackEffect: "将重新部署 r{{number}} 的提交和配置。存储卷中的数据不会回滚。",
-    rollbackUnreleased: "该版本从未成功部署过。",
     rollbackChanges: "相对 r{{number}} 的变更",
     rollingBack: "正在回滚到 r{{number}}",
     changes: "配置变更",
