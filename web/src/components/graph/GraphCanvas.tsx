@@ -2,12 +2,14 @@ import { Background, Panel, ReactFlow, ReactFlowProvider, useReactFlow } from "@
 import "@xyflow/react/base.css";
 import { Maximize, Minus, Plus } from "lucide-react";
 import { type DragEvent, useEffect, useLayoutEffect, useMemo, useRef, useState } from "react";
+import { cn } from "@/lib/cn";
 import { IconButton } from "../Button";
 import { ComponentNode, DependencyEdge, type FlowEdge, type FlowNode, GraphContext } from "./elements";
 import { type GraphLayout, getFitZoom, layOutGraph, NODE_HEIGHT, NODE_WIDTH, type Size } from "./layout";
 import { useT } from "./locales";
 import { type ComponentGraphProps, DRAG_TYPE, type GraphEdge } from "./types";
 
+const MIN_READABLE_ZOOM = 0.5;
 const NODE_TYPES = { component: ComponentNode };
 const EDGE_TYPES = { dependency: DependencyEdge };
 const NODE_SIZE = { width: NODE_WIDTH, height: NODE_HEIGHT };
@@ -60,6 +62,8 @@ function Flow({ layout, area, ...props }: ComponentGraphProps & { layout: GraphL
   }, [layout, area]);
   const [viewport, setViewport] = useState(fitted);
   useEffect(() => setViewport(fitted), [fitted]);
+  // While everything is visible, a swipe scrolls the page instead.
+  const canPan = viewport.zoom !== fitted.zoom || fitted.zoom < MIN_READABLE_ZOOM;
 
   function acceptDrag(event: DragEvent) {
     if (!editing || !event.dataTransfer.types.includes(DRAG_TYPE)) return;
@@ -88,6 +92,7 @@ function Flow({ layout, area, ...props }: ComponentGraphProps & { layout: GraphL
         deleteKeyCode={null}
         selectionKeyCode={null}
         panActivationKeyCode={null}
+        panOnDrag={canPan}
         zoomOnScroll={false}
         zoomOnDoubleClick={false}
         preventScrolling={false}
@@ -110,10 +115,13 @@ function Flow({ layout, area, ...props }: ComponentGraphProps & { layout: GraphL
           setDropTarget(undefined);
           editing?.onDrop(event.dataTransfer.getData(DRAG_TYPE), findComponent(event.target));
         }}
-        className="bg-transparent [--xy-attribution-background-color:transparent] [--xy-background-color:transparent] [&_a]:text-muted"
+        className={cn(
+          "[--xy-attribution-background-color:transparent] [--xy-background-color:transparent] [&_a]:text-muted!",
+          !canPan && "[&_[class*=pane]]:touch-auto!",
+        )}
       >
         <Background gap={20} color="var(--color-line-strong)" />
-        <Panel position="bottom-left" className="m-2 flex rounded-md border bg-surface">
+        <Panel position="bottom-left" className="m-2! flex rounded-md border bg-surface">
           <IconButton size="sm" label={t("zoomOut")} onClick={() => flow.zoomOut()}>
             <Minus />
           </IconButton>

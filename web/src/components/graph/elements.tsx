@@ -108,7 +108,7 @@ export function ComponentNode({ id }: NodeProps<FlowNode>) {
         title={editing && t("connect", { name: id })}
         className={
           editing
-            ? "size-3.5 rounded-full border-2 border-accent bg-surface before:absolute before:-inset-2 hover:bg-accent"
+            ? "size-3.5 rounded-full border-2 touch-none border-accent bg-surface! before:absolute before:-inset-2 hover:bg-accent!"
             : "opacity-0"
         }
       />

@@ -32,7 +32,12 @@ export function layOutGraph(names: readonly string[], edges: readonly GraphEdge[
   // The prefix keeps names such as `constructor` out of the library's plain objects.
   const key = (name: string) => `:${name}`;
   const graph = new Graph();
-  graph.setGraph({ rankdir: vertical ? "TB" : "LR", nodesep: vertical ? 20 : 28, ranksep: vertical ? 48 : 72 });
+  graph.setGraph({
+    rankdir: vertical ? "TB" : "LR",
+    nodesep: vertical ? 20 : 28,
+    ranksep: vertical ? 56 : 72,
+    edgesep: 4,
+  });
   for (const name of names) graph.setNode(key(name), { width: NODE_WIDTH, height: NODE_HEIGHT });
   for (const edge of edges) graph.setEdge(key(edge.from), key(edge.to), {});
   if (names.length) layout(graph);

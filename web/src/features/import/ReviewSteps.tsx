@@ -50,7 +50,7 @@ export function ReviewSteps({ name }: { name: string }) {
         }
         actions={
           git && (
-            <Button variant="ghost" onClick={() => setDiscarding(true)}>
+            <Button onClick={() => setDiscarding(true)}>
               <Trash2 />
               {t("discardImport")}
             </Button>

@@ -136,7 +136,7 @@ function VariableForm({ app, missing, onSave, onClose }: VariableFormProps) {
         autoComplete={secret ? "new-password" : "off"}
         aria-label={missing ? t("valueOf", { name }) : t("value")}
         placeholder={t("value")}
-        className="flex-1 basis-56"
+        className="flex-1 basis-24"
         value={value}
         onChange={(event) => setValue(event.target.value)}
       />

@@ -155,8 +155,8 @@ function Fact({ label, evidence, mono, repeated, children }: FactProps) {
         <span className={mono ? "font-mono text-xs wrap-anywhere" : "wrap-anywhere"}>{children}</span>
         {evidence && isOverride(evidence) && <Badge tone="accent">{t("overridden")}</Badge>}
         {evidence && !isOverride(evidence) && (
-          <span className="text-xs text-muted wrap-anywhere" title={evidence.value}>
-            {formatLocation(evidence)}
+          <span className="ml-auto text-xs text-muted wrap-anywhere" title={evidence.value}>
+            {evidence.fact.includes("->") && !evidence.line ? evidence.value : formatLocation(evidence)}
             {evidence.confidence < 0.8 && <span className="ml-1.5 font-medium text-warning">{t("guess")}</span>}
           </span>
         )}

@@ -2,7 +2,7 @@ export const en = {
   upToDate: "No changes. The application is up to date.",
   operations: "Operations",
   placement: "Placement",
-  irreversible: "A rollback cannot undo this",
+  irreversible: "A rollback would not undo:",
   operation: "Operation",
   component: "Component",
   provider: "Provider",
