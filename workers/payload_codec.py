@@ -132,3 +132,14 @@ class EncodingFailureConverter(DefaultFailureConverter):
             FailureConverter.default.to_failure(readable, payload_converter, failure)
         else:
             super().to_failure(exception, payload_converter, failure)
+
+    def from_failure(self, failure: Failure, payload_converter: PayloadConverter) -> BaseException:
+        """Convert a failure, without the details of a cancellation.
+
+        The server adds unencrypted details when it cancels an activity that has not started. Rejecting them would
+        fail the workflow before it can compensate.
+        """
+        if failure.canceled_failure_info.HasField("details"):
+            failure = copy.deepcopy(failure)
+            failure.canceled_failure_info.ClearField("details")
+        return super().from_failure(failure, payload_converter)

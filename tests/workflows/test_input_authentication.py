@@ -82,6 +82,25 @@ class Relay:
 
 
 @workflow.defn
+class Waiter:
+    """Waits for an activity that no worker executes, and reports its cancellation."""
+
+    @workflow.run
+    async def run(self, queue: str) -> str:
+        try:
+            await workflow.execute_activity(
+                "write",
+                "never",
+                task_queue=queue,
+                start_to_close_timeout=TIMEOUT,
+                cancellation_type=workflow.ActivityCancellationType.WAIT_CANCELLATION_COMPLETED,
+            )
+        except ActivityError as error:
+            return type(error.cause).__name__
+        return "completed"
+
+
+@workflow.defn
 class Intruder:
     """Runs on a worker without the key, and schedules an activity on the victim's task queue."""
 
@@ -162,7 +181,7 @@ async def installation(client: Client, tmp_path: Path) -> AsyncIterator[Installa
         Worker(
             made.client,
             task_queue=made.queue,
-            workflows=[Notebook, Relay],
+            workflows=[Notebook, Relay, Waiter],
             activities=[write, made.claims.claim_input],
             workflow_runner=UnsandboxedWorkflowRunner(),
         ),
@@ -186,6 +205,18 @@ async def test_forged_and_expired_starts_are_rejected(installation: Installation
         await installation.client.get_workflow_handle(empty.id).result()
     assert "got 0" in str(failed.value.cause)
     assert installation.written == []
+
+
+async def test_activity_that_has_not_started_can_be_cancelled(installation: Installation) -> None:
+    """The server reports such a cancellation with an unencrypted payload of its own."""
+    handle = await installation.client.start_workflow(
+        Waiter.run, uuid4().hex, id=uuid4().hex, task_queue=installation.queue
+    )
+    async for event in handle.fetch_history_events(wait_new_event=True):
+        if event.HasField("activity_task_scheduled_event_attributes"):
+            break
+    await handle.cancel()
+    assert await handle.result() == "CancelledError"
 
 
 async def test_copied_ciphertext_starts_nothing(installation: Installation) -> None:
