@@ -108,7 +108,7 @@ class RecoveryActivities:
             if before and await _is_healthy(target, before, provider, spec):
                 await self._admit(before)  # an earlier attempt may have restarted it and then crashed
                 return RestartResult(outcome="ignored")
-            started = await self._start(provider, spec)
+            started = await self._start(provider, spec, was_missing=before is None)
         fault_injection.crash_if_fault_armed("instance.restarted")
         if not await self._await_and_admit(target, provider, spec, started):
             return RestartResult(outcome="ignored")
@@ -131,13 +131,15 @@ class RecoveryActivities:
         component = revision.get_component(spec.component) if revision else None
         return bool(replaced.volumes or (component and component.singleton))
 
-    async def _start(self, provider: Provider, spec: InstanceSpec) -> Instance:
+    async def _start(self, provider: Provider, spec: InstanceSpec, *, was_missing: bool) -> Instance:
         """Suspend traffic to the instance and start it again. Raise `NotFound` if it takes a change to do that."""
         await self._gateways.get(provider.info.id).suspend_endpoint(spec.name)
         fault_injection.crash_if_fault_armed("instance.suspended")
         # Suppress the exit event. Delivered late, it would suspend the instance after it is healthy again.
         async with self._expect_events(provider.info.id, spec.name, EXPECTED_RESTART_EVENTS):
             try:
+                if was_missing:  # not stopped, because a change may have recreated it in the meantime
+                    raise NotFound(f"Instance {spec.name} no longer exists.", where=spec.name)
                 if await provider.stop(spec.name):
                     await record_forced_kill(self._store, spec, self._clock())
                 return await provider.restart(spec.name)

@@ -14,6 +14,7 @@ from activities.instances import InstanceActivities
 from api.views.apps import AppView, build_app_view, load_app_records
 from iarnet.builds.unavailable_builder import UnavailableImageBuilder
 from iarnet.errors import IarnetError, InsufficientCapacity, InvalidComponent, StopUnconfirmed, VolumeUnavailable
+from iarnet.gateway.noop import NoopGateway
 from iarnet.models.activity_io import FinishChangeInput, OperationInput, RestartInput
 from iarnet.models.deployment import DeploymentProgress
 from iarnet.models.plan import Operation, Plan
@@ -195,6 +196,26 @@ async def test_forced_replacement_is_not_undone_when_the_provider_returns(cluste
     await cluster.restore("one")
     assert (cluster.providers["one"].snapshot(), cluster.locate("db")) == ([], ["three"])
     assert {volume.provider_id for volume in await cluster.store.volumes.list("shop")} == {"one", "three"}
+
+
+async def test_healing_does_not_restart_what_a_change_has_just_recreated(
+    cluster: Cluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    await cluster.start(WEB)
+    provider = cluster.providers["one"]
+    [(spec, _)] = provider.snapshot()
+    provider.remove_externally(spec.name)
+    await cluster.store.apps.set_status("shop", "deploying")
+    recreated = []
+
+    async def recreate(*_: object) -> None:
+        recreated.append(await provider.deploy(spec))
+
+    # Traffic is suspended after the instance was found missing, and before it is started.
+    monkeypatch.setattr(NoopGateway, "suspend_endpoint", recreate)
+    died = RestartInput(app="shop", component="web", instance=spec.name, provider_id="one", reason="died")
+    await cluster.run(cluster.recovery.restart_instance, died)
+    assert [instance.started_at for _, instance in provider.snapshot()] == [recreated[0].started_at]
 
 
 async def test_second_force_returns_to_the_newer_data(cluster: Cluster) -> None:
