@@ -97,7 +97,8 @@ def _convert_amount(capacity: Capacity, kind: ResourceKind, unit: int) -> Resour
     total, used, available = (
         round(getattr(each, kind) / unit, 3) for each in (capacity.total, capacity.used, capacity.available)
     )
-    return ResourceAmount(total=total, used=used, available=available)
+    # The total excludes the system reserve, which a busy machine uses too.
+    return ResourceAmount(total=total, used=min(used, total), available=available)
 
 
 def _create_pending_state(registration: ProviderRegistration, now: datetime) -> ProviderState:

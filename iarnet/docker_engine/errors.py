@@ -66,7 +66,7 @@ def translate_docker_error(error: Exception, where: str) -> IarnetError:
     if isinstance(error, docker.errors.APIError):
         return _from_api_error(error, where)
     if isinstance(error, SDK_ERRORS):
-        return unreachable_error(str(error), where)
+        return unreachable_error(_describe_connection_error(error), where)
     raise error
 
 
@@ -90,6 +90,16 @@ def parse_conflicting_port(error: IarnetError) -> int | None:
 def is_container_start_failure(error: IarnetError) -> bool:
     """Return whether the error means that the container's command could not be executed."""
     return any(fragment in error.message for fragment in _START_FAILURES)
+
+
+def _describe_connection_error(error: BaseException) -> str:
+    """Return the operating system's reason, if there is one. The SDK's message is a `repr` of nested exceptions."""
+    cause: BaseException | None = error
+    while cause is not None:
+        if isinstance(cause, ConnectionError | FileNotFoundError | PermissionError) and cause.strerror:
+            return f"{cause.strerror}: {cause.filename}." if cause.filename else f"{cause.strerror}."
+        cause = cause.__cause__ or cause.__context__
+    return str(error)
 
 
 def _rejection_hint(message: str) -> str:

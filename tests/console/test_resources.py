@@ -46,7 +46,7 @@ def test_unreachable_engine_is_refused_with_its_reason(page: Page, browser_error
     dialog.get_by_role("button", name="Test connection").click()
     expect(find_check(page, "Connection")).to_contain_text("Failed")
     expect(find_check(page, "Capacity")).to_contain_text("Skipped")
-    expect(dialog.get_by_role("alert")).to_contain_text("/missing/docker.sock")
+    expect(dialog.get_by_role("alert")).to_contain_text("unreachable: No such file or directory.")
     assert_accessible(page)
 
     dialog.get_by_role("button", name="Add resource").click()

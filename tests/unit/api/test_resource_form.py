@@ -45,6 +45,11 @@ def test_amounts_are_in_cores_and_gibibytes() -> None:
     assert (resource["gpu"], resource["createdAt"], resource["lastUpdated"]) == (None, NOW, NOW)
 
 
+def test_used_never_exceeds_the_total() -> None:
+    busy = STATE.model_copy(update={"capacity": Capacity(total=USED, used=TOTAL, available=Resources())})
+    assert describe_resource(busy, None, NOW, NOW).cpu.used == 1.5
+
+
 @pytest.mark.parametrize(
     ("changes", "status"),
     [

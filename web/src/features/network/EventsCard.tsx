@@ -48,7 +48,7 @@ export function EventsCard() {
             <li key={id} className="flex items-start gap-2.5 px-4 py-2.5">
               <StatusDot tone={TONES[kind] ?? "neutral"} className="mt-1.75" />
               <div className="min-w-0 flex-1 wrap-anywhere">
-                <p className="text-[13px]">{message}</p>
+                <p className="text-[13px] first-letter:uppercase">{message}</p>
                 <p className="mt-0.5 text-xs text-muted">
                   {kind} · {actor}
                 </p>

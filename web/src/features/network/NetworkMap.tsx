@@ -8,6 +8,9 @@ import { useNetwork } from "./queries";
 
 const MapCanvas = lazy(() => import("./MapCanvas"));
 
+/** Up to three nodes form a row, or a column on a phone. */
+const HEIGHTS = ["h-56", "h-96 sm:h-64", "h-120 sm:h-64"];
+
 interface NetworkMapProps {
   /** Called when a node is chosen. By default, the Network page opens with its details. */
   onSelect?: (node: NetworkNode) => void;
@@ -21,7 +24,7 @@ export function NetworkMap({ onSelect, className }: NetworkMapProps) {
   const { query, nodes } = useNetwork();
   const skeleton = <Skeleton className="absolute inset-4 h-auto" />;
   const select = onSelect ?? (({ id }: NetworkNode) => void navigate(`/network?node=${encodeURIComponent(id)}`));
-  const height = nodes.length > 3 ? "h-120" : nodes.length > 1 ? "h-120 sm:h-64" : "h-56";
+  const height = HEIGHTS[Math.max(nodes.length, 1) - 1] ?? "h-120";
   return (
     <figure aria-label={t("map.label")} className={cn("relative min-w-0 overflow-hidden", height, className)}>
       <QueryState query={query} loading={skeleton}>

@@ -16,7 +16,7 @@ export function NodeTable(props: { nodes: readonly NetworkNode[]; onSelect: (nod
           <Th>{t("node.name")}</Th>
           <Th>{t("node.status")}</Th>
           <Th className="max-md:hidden">{t("node.role")}</Th>
-          <Th className="text-right">{t("node.latency")}</Th>
+          <Th>{t("node.latency")}</Th>
           <Th className="max-lg:hidden">{t("node.capacity")}</Th>
           <Th className="max-md:hidden">{t("node.apps")}</Th>
           <Th className="max-lg:hidden">{t("node.seen")}</Th>
@@ -50,7 +50,7 @@ export function NodeTable(props: { nodes: readonly NetworkNode[]; onSelect: (nod
                 </span>
               </Td>
               <Td className="whitespace-nowrap max-md:hidden">{t(`roles.${node.role}`)}</Td>
-              <Td className="whitespace-nowrap text-right">{formatLatency(node.latency)}</Td>
+              <Td className="whitespace-nowrap">{formatLatency(node.latency)}</Td>
               <Td className="whitespace-nowrap max-lg:hidden">{describeCapacity(node)}</Td>
               <Td className="max-md:hidden">
                 {apps.slice(0, MAX_APPS).join(", ") || "—"}

@@ -82,7 +82,7 @@ export function AddResourceDialog({ onClose }: { onClose: () => void }) {
         <Field label={t("form.id")} hint={t("form.idHint")} error={describe("id")}>
           <Input className="font-mono" value={resolveId(form)} onChange={(e) => change({ id: e.target.value })} />
         </Field>
-        <Field label={t("form.type")}>
+        <Field label={t("form.type")} className={isDocker ? "sm:col-span-2" : undefined}>
           <Select value={form.type} onChange={(event) => change({ type: event.target.value as ResourceForm["type"] })}>
             <option value="docker">{t("types.docker")}</option>
             <option value="kubernetes">{t("types.kubernetes")}</option>

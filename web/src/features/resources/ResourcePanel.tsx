@@ -6,6 +6,7 @@ import {
   Alert,
   Badge,
   Button,
+  CopyCliCommand,
   DescriptionList,
   PanelSection,
   Problem,
@@ -44,6 +45,7 @@ export function ResourcePanel({ resource, onClose, onEdit, onDelete }: ResourceP
         <RefreshCw />
         {t("refresh")}
       </Button>
+      <CopyCliCommand compact className="order-last" args={["providers", "refresh", id]} />
       {resource.is_registered && (
         <>
           <Button size="sm" onClick={() => onEdit(resource)}>

@@ -106,14 +106,18 @@ function ResourceRow({ resource, checked, onCheck, onOpen, onEdit, onDelete }: R
             {status}
             {type}
           </div>
-          <AmountMeter resource={resource} kind="cpu" />
-          <AmountMeter resource={resource} kind="memory" />
+          {resource.status === "connected" && (
+            <>
+              <AmountMeter resource={resource} kind="cpu" />
+              <AmountMeter resource={resource} kind="memory" />
+            </>
+          )}
         </div>
         {resource.problem && (
           <p className="mt-1.5 max-w-xl text-xs">
-            <span className="text-danger">
+            <span className="block text-danger">
               <InlineCode text={resource.problem} />
-            </span>{" "}
+            </span>
             <span className="text-muted">
               <InlineCode text={resource.hint} />
             </span>

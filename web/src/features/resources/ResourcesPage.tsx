@@ -86,7 +86,7 @@ function ResourceTiles({ resources }: { resources: readonly Resource[] }) {
       <StatTile
         icon={Cpu}
         label={t("tiles.cores")}
-        value={formatNumber(cpu.total)}
+        value={formatNumber(cpu.total, 2)}
         hint={t("tiles.used", { amount: formatAmount("cpu", cpu.used) })}
       />
       <StatTile
