@@ -58,6 +58,7 @@ def test_overview_stays_live_across_a_restart(
     page.get_by_role("combobox").fill("stop wiki")
     expect(page.get_by_role("option", selected=True)).to_contain_text("overview-wiki")
     page.keyboard.press("Enter")
+    expect(page.get_by_role("button", name="Cancel")).to_be_focused()
     page.get_by_role("dialog").get_by_role("button", name="Stop").click()
     expect(deployments.get_by_role("link", name="overview-wiki #2")).to_contain_text("Succeeded")
     expect(running).to_contain_text("0 / 2")

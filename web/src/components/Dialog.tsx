@@ -41,6 +41,10 @@ export function Dialog({
         <Primitive.Content
           {...(description ? {} : { "aria-describedby": undefined })}
           {...focusHandlers}
+          onOpenAutoFocus={(event) => {
+            focusHandlers.onOpenAutoFocus();
+            skipCopyButton(event);
+          }}
           className={cn(
             "fixed top-[8dvh] left-1/2 z-50 flex max-h-[84dvh] w-[calc(100vw-1.5rem)] -translate-x-1/2 flex-col rounded-xl border bg-surface shadow-2xl outline-none",
             WIDTHS[size],
@@ -87,4 +91,12 @@ export function useFocusReturn() {
       if (opener.current instanceof HTMLElement) opener.current.focus();
     },
   };
+}
+
+/** Start on the button after "Copy as CLI command", whose tooltip would otherwise open and take the first Escape. */
+function skipCopyButton(event: Event): void {
+  const first = (event.target as HTMLElement).querySelector("a, button, input, select, textarea");
+  if (!first?.matches("[data-command]") || !first.nextElementSibling?.matches("button:enabled")) return;
+  event.preventDefault();
+  (first.nextElementSibling as HTMLElement).focus();
 }

@@ -3,6 +3,7 @@ import { CircleCheck, Rocket } from "lucide-react";
 import { Link } from "react-router";
 import type { Schemas } from "@/api/client";
 import { Card, CardHeader, EmptyState, InlineCode, Meter, QueryState, RelativeTime, StatusBadge } from "@/components";
+import { useT as useDeploymentsT } from "@/features/deployments/locales";
 import { formatCommit, formatDuration } from "@/lib/format";
 import { useNow } from "@/lib/hooks";
 import { useT } from "./locales";
@@ -73,6 +74,7 @@ export function FailuresCard() {
 
 function DeploymentRow({ deployment }: { deployment: Deployment }) {
   const t = useT();
+  const deploymentsT = useDeploymentsT();
   const { cause, progress, status, started_at, finished_at } = deployment;
   const { done, total } = measureProgress(deployment);
   const steps = t("deployments.progress", { done, count: total });
@@ -82,7 +84,7 @@ function DeploymentRow({ deployment }: { deployment: Deployment }) {
         <div className="min-w-0 flex-1">
           <Name deployment={deployment} />
           <p className="truncate text-xs text-muted">
-            {t(`cause.${cause}`)} ·{" "}
+            {deploymentsT(`causes.${cause}`)} ·{" "}
             {progress?.commit && (
               <>
                 <code>{formatCommit(progress.commit)}</code> ·{" "}

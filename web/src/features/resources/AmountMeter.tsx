@@ -20,7 +20,7 @@ export function AmountMeter(props: { resource: Resource; kind: AmountKind; class
         <span>
           {used} <span className="text-muted">/ {total}</span>
         </span>
-        <span className="text-muted">{formatPercent(amount.used / amount.total)}</span>
+        <span className="text-muted">{formatPercent(Math.min(amount.used / amount.total, 1))}</span>
       </div>
       <Meter label={t(kind)} value={amount.used} max={amount.total} />
     </div>

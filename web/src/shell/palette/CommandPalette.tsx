@@ -55,8 +55,19 @@ function Results({ onClose, onAction }: { onClose: () => void; onAction: (pendin
     queryFn: async () => (await unwrap(api.GET("/api/v1/apps", { params: { query: { order: "updated" } } }))).apps,
   });
   const groups = useCommandGroups(search, apps.data ?? [], onAction);
+  // The applications arrive after the first keystrokes, and may hold a better match than the selected one.
+  const best = groups[0]?.commands[0]?.id ?? "";
+  const [selected, setSelected] = useState(best);
+  useEffect(() => setSelected(best), [best]);
   return (
-    <Command label={t("palette.placeholder")} shouldFilter={false} vimBindings={false} loop>
+    <Command
+      value={selected}
+      onValueChange={setSelected}
+      label={t("palette.placeholder")}
+      shouldFilter={false}
+      vimBindings={false}
+      loop
+    >
       <div className="flex items-center gap-3 border-b px-4">
         <Search className="size-4 shrink-0 text-muted" />
         <Command.Input

@@ -95,7 +95,8 @@ export function useCommandGroups(search: string, apps: readonly App[], confirm: 
       { id: "signOut", label: t("signOut"), keywords: "sign out log out", icon: LogOut, run: signOut },
     ],
   };
-  return (["apps", "pages", "actions", "preferences"] as const)
+  const order = search.trim() ? (["apps", "pages"] as const) : (["pages", "apps"] as const);
+  return ([...order, "actions", "preferences"] as const)
     .map((name) => ({ name, commands: searchCommands(groups[name], search).slice(0, MAX_PER_GROUP) }))
     .filter(({ commands }) => commands.length > 0);
 }

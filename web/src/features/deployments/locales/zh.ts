@@ -13,7 +13,7 @@ export const zh: Translation<typeof en> = {
   duration: "耗时",
   actor: "发起者",
   component: "组件",
-  provider: "提供者",
+  provider: "算力资源",
   reason: "原因",
   notes: "计划说明",
   leftovers: "未能回滚的内容",
@@ -115,7 +115,7 @@ export const zh: Translation<typeof en> = {
     rejected: "已排除",
     score: "得分",
     unfinished: "未完成",
-    noChoice: "没有考虑其他提供者。",
+    noChoice: "没有考虑其他算力资源。",
   },
   scorers: {
     fit: "内存匹配度",

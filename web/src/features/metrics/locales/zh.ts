@@ -32,7 +32,7 @@ export const zh: Translation<typeof en> = {
   instances: "实例",
   instance: "实例",
   state: "状态",
-  provider: "资源提供者",
+  provider: "算力资源",
   uptime: "运行时间",
   restarts: "重启次数",
 };

@@ -58,18 +58,4 @@ export const en = {
     empty: "No failed deployments",
     emptyHint: "A deployment that fails appears here with its reason.",
   },
-  cause: {
-    deploy: "Deploy",
-    heal: "Heal",
-    scale: "Scale",
-    migrate: "Migrate",
-    rollback: "Rollback",
-    retry: "Retry",
-    recover: "Recover",
-    stop: "Stop",
-    start: "Start",
-    restart: "Restart",
-    delete: "Delete",
-    configure: "Configure",
-  },
 };

@@ -53,18 +53,4 @@ export const zh: Translation<typeof en> = {
     progress_other: "{{done}} / {{count}} 个组件",
   },
   failures: { title: "最近的失败", empty: "没有失败的部署", emptyHint: "失败的部署及其原因会显示在这里。" },
-  cause: {
-    deploy: "部署",
-    heal: "自愈",
-    scale: "扩缩容",
-    migrate: "迁移",
-    rollback: "回滚",
-    retry: "重试",
-    recover: "恢复",
-    stop: "停止",
-    start: "启动",
-    restart: "重启",
-    delete: "删除",
-    configure: "配置",
-  },
 };
