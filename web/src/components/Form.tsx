@@ -3,8 +3,9 @@ import { Switch as SwitchPrimitive } from "radix-ui";
 import { type ComponentProps, createContext, type ReactNode, use, useId } from "react";
 import { cn } from "@/lib/cn";
 
+// Safari on a phone zooms into a field whose text is smaller than 16 px.
 const CONTROL =
-  "w-full min-w-0 rounded-md border border-line-strong bg-surface px-2.5 text-sm text-fg placeholder:text-muted focus-visible:-outline-offset-1 disabled:opacity-50 aria-invalid:border-danger";
+  "w-full min-w-0 rounded-md border border-line-strong bg-surface px-2.5 text-sm pointer-coarse:text-base text-fg placeholder:text-muted focus-visible:-outline-offset-1 disabled:opacity-50 aria-invalid:border-danger";
 
 const FieldContext = createContext<{ id?: string; "aria-describedby"?: string; "aria-invalid"?: boolean }>({});
 

@@ -27,7 +27,7 @@ export function TabPanel({ className, ...props }: ComponentProps<typeof Primitiv
 
 /** Show a row of `NavTab` links. */
 export function NavTabs({ label, className, ...props }: ComponentProps<"nav"> & { label: string }) {
-  return <nav aria-label={label} className={cn(LIST, className)} {...props} />;
+  return <nav aria-label={label} className={cn(LIST, "max-md:scroll-shades", className)} {...props} />;
 }
 
 /** Show a tab that is a link to a route. */

@@ -51,7 +51,7 @@ export function useCommandGroups(search: string, apps: readonly App[], confirm: 
     })),
     pages: [
       ...NAVIGATION.map(({ name, to, icon }) => ({ ...link(to), label: t(`nav.${name}`), keywords: name, icon })),
-      ...TABS.flatMap((tab) => {
+      ...(search.trim() ? TABS : []).flatMap((tab) => {
         const shared = { label: appT(`tab.${tab}`), keywords: tab, icon: CornerDownRight };
         return subjects.map(({ name }) => ({ ...link(`/apps/${name}/${tab}`), ...shared, detail: name }));
       }),
