@@ -25,6 +25,7 @@ export function planQuery({ id, run_id, revision }: Deployment, attempt: number)
     queryFn: () =>
       unwrap(api.GET("/api/v1/deployments/{deployment_id}/plan", { params: { path: { deployment_id: id } } })),
     enabled: attempt > 0 || revision > 0,
+    retry: (failures, error) => failures < 3 && toProblem(error).code === CONNECTION_FAILED,
     staleTime: Number.POSITIVE_INFINITY,
   });
 }
