@@ -20,7 +20,7 @@ HOSTILE_ESCAPES = r"\033]8;;http://evil.invalid\033\\link\033]8;;\033\\ \033]52;
 @pytest.fixture(scope="module")
 def source_url(tmp_path_factory: pytest.TempPathFactory) -> str:
     components = worker("api", replicas="2"), worker("mail"), worker("bulk")
-    return application(tmp_path_factory.mktemp("output"), *components).url
+    return application(tmp_path_factory.mktemp("output") / "source", *components).url
 
 
 @pytest.fixture(scope="module")

@@ -85,6 +85,7 @@ export function LogViewer(props: LogViewerProps) {
           <SearchInput
             label={t("search")}
             value={search}
+            disabled={!!props.title && !lines.length}
             className="min-w-28 max-w-96 flex-1"
             onChange={(event) => changeSearch(event.target.value)}
             onKeyDown={(event) => event.key === "Enter" && step(event.shiftKey ? -1 : 1)}

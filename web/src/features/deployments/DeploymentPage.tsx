@@ -99,24 +99,22 @@ function DeploymentView({ deployment }: { deployment: Deployment }) {
 
   return (
     <Page>
-      <div className="flex flex-wrap items-start justify-between gap-x-6 gap-y-3">
-        <div className="min-w-0">
-          <div className="flex items-center gap-3" data-testid="deployment-status">
-            <h2 className="text-base font-semibold">{t("title", { number: deployment.number })}</h2>
-            <StatusBadge kind="deployment" status={progress.status} />
-          </div>
-          <dl className="mt-1 flex flex-wrap gap-x-4 gap-y-0.5 text-xs">
-            {facts
-              .filter((fact) => fact.value)
-              .map(({ label, value }) => (
-                <div key={label} className="flex items-baseline gap-1.5">
-                  <dt className="text-muted">{label}</dt>
-                  <dd>{value}</dd>
-                </div>
-              ))}
-          </dl>
+      <div className="flex flex-wrap items-center justify-between gap-x-6 gap-y-2">
+        <div className="flex items-center gap-3" data-testid="deployment-status">
+          <h2 className="text-base font-semibold">{t("title", { number: deployment.number })}</h2>
+          <StatusBadge kind="deployment" status={progress.status} />
         </div>
         <DeploymentActions deployment={deployment} progress={progress} retryable={retryable} />
+        <dl className="flex basis-full flex-wrap gap-x-4 gap-y-0.5 text-xs">
+          {facts
+            .filter((fact) => fact.value)
+            .map(({ label, value }) => (
+              <div key={label} className="flex items-baseline gap-1.5">
+                <dt className="text-muted">{label}</dt>
+                <dd>{value}</dd>
+              </div>
+            ))}
+        </dl>
       </div>
       {progress.failure && <FailureCard id={id} failure={progress.failure} />}
       {progress.status === "succeeded" && recent[0]?.id === id && cause !== "stop" && cause !== "delete" && (

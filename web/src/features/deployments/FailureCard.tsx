@@ -9,7 +9,7 @@ export function FailureCard({ id, failure }: { id: string; failure: Schemas["Dep
   const t = useT();
   const lines = useMemo(() => toLogLines(failure.log), [failure.log]);
   return (
-    <section aria-label={t("failure.title")} className="flex flex-col gap-2">
+    <section aria-label={t("failure.title")} className="flex flex-col gap-4">
       <Problem error={{ ...failure, log: [] }} />
       {lines.length > 0 && (
         <LogViewer

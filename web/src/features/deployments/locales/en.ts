@@ -92,7 +92,7 @@ export const en = {
     title: "Build output",
     titleOf: "Build output of {{component}}",
     empty: "No build output",
-    emptyHint: "A build that reuses an existing image writes none.",
+    emptyHint: "There is none if an existing image was reused.",
     replaced: "The output is no longer available",
     replacedHint: "Only the output of a component's last build is kept.",
   },
