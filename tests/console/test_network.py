@@ -120,6 +120,8 @@ def test_peer_is_added_by_address_and_removed(
     first: NodeProcess, second: NodeProcess, open_page: Callable[..., Page], browser_errors: BrowserErrors
 ) -> None:
     browser_errors.allow_status(503, "/api/v1/peers")
+    markup = "<img src=x onerror=alert(1)>"
+    second.ok("providers", "add", "spare", second.docker_url, "--title", markup)
     page = open_page("/ui/network?dialog=add", node=first)
     page.get_by_label("Address").fill(find_free_address())
     confirm(page, "Add peer")
@@ -129,6 +131,7 @@ def test_peer_is_added_by_address_and_removed(
     expect(find_row(page, second)).to_contain_text("Unverified")
 
     find_row(page, second).get_by_role("button").click()
+    expect(page.get_by_role("dialog").get_by_text(markup)).to_be_visible()
     page.get_by_role("button", name="Remove").click()
     confirm(page, "Remove")
     expect(page.get_by_text("stays listed while it is running")).to_be_visible()
