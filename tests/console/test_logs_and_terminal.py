@@ -50,7 +50,7 @@ def download_lines(page: Page) -> list[str]:
 def test_hostile_output_stays_inert(page: Page, deployed: NodeProcess) -> None:
     page.goto(f"/ui/apps/{APP}/logs?component=mail")
     markup = "<img src=x onerror=alert(1)><script>alert(2)</script><a href=//evil.invalid>a</a>"
-    lines = [markup, rf"{HOSTILE_ESCAPES}\033[2J\033[8mshown", r"\033[31mred\033[0m plain", "%060000d"]
+    lines = [markup, rf"{HOSTILE_ESCAPES}\033[2J\033[8mshown", r"\033[31mred\033[0m plain", "'$(printf %060000d 0)'"]
     run_script(deployed, "mail", "; ".join(rf"printf '{line}\n' > {STDOUT}" for line in lines))
     log = page.get_by_role("log")
     expect(log.locator("[data-index]")).to_contain_text([markup, "link shown", "red plain", "56,000 more characters"])

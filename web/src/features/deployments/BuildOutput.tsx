@@ -55,7 +55,12 @@ export function BuildOutput({ deployment, progress }: { deployment: Deployment; 
       empty={empty}
       controls={
         components.length > 1 && (
-          <Select aria-label={t("component")} className="max-w-44" value={component} onChange={(event) => choose(event.target.value)}>
+          <Select
+            aria-label={t("component")}
+            className="max-w-44"
+            value={component}
+            onChange={(event) => choose(event.target.value)}
+          >
             {components.map((name) => (
               <option key={name}>{name}</option>
             ))}
