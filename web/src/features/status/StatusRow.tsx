@@ -77,7 +77,7 @@ export const StatusRow = memo(function StatusRow({ app, rowIndex, onAction }: St
           )}
         </div>
       </Td>
-      <Td className="sticky right-0 bg-inherit pl-2">
+      <Td className="sticky right-0 bg-inherit pl-2 max-md:shadow-[inset_1px_0_var(--color-line)]">
         <Actions app={app} onAction={onAction} />
       </Td>
     </tr>

@@ -7,7 +7,7 @@ import { ROW_HEIGHT, type RowAction, StatusRow } from "./StatusRow";
 import type { AppStatus } from "./statuses";
 
 const COLUMNS = [
-  { key: "name", className: "w-36 md:w-auto" },
+  { key: "name", className: "w-46 md:w-auto" },
   { key: "status", className: "w-30" },
   { key: "uptime", className: "w-32" },
   { key: "cpu", className: "w-38" },
@@ -47,7 +47,7 @@ export function StatusTable({ apps }: { apps: readonly AppStatus[] }) {
                 {t(`columns.${key}`)}
               </Th>
             ))}
-            <Th className="sticky right-0 w-13 bg-surface">
+            <Th className="sticky right-0 w-13 bg-surface max-md:shadow-[inset_1px_0_var(--color-line)]">
               <span className="sr-only">{t("columns.actions")}</span>
             </Th>
           </tr>

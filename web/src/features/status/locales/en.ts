@@ -17,7 +17,7 @@ export const en = {
   refresh: "Refresh now",
   updated: "Updated",
   table: "Application status",
-  search: "Search by name or node",
+  search: "Name or node",
   filter: "Filter by status",
   allStatuses: "All statuses",
   columns: {
