@@ -107,7 +107,7 @@ def test_scale_roll_back_stop_and_delete(node: NodeProcess, page: Page, tmp_path
     import_app(node, app, source, description="Product catalog, cart and checkout", ref="main")
     assert deploy(node, app) == "succeeded"
     page.goto(f"/ui/apps/{app}")
-    expect(page.get_by_role("figure").get_by_role("button", name=re.compile("ledger"))).to_contain_text("Running")
+    expect(page.get_by_role("figure").locator("[data-component=ledger]")).to_contain_text("Running")
     instances = page.get_by_role("table", name="Instances").locator("tbody tr")
     expect(instances).to_have_count(2)
     expect(instances.first.get_by_role("cell").nth(4)).to_have_text("0")

@@ -30,7 +30,7 @@ export const zh: Translation<typeof en> = {
   type: {
     web: "Web 应用",
     api: "API 服务",
-    worker: "后台任务",
+    worker: "后台进程",
     database: "数据库",
     unknown: "尚未分析",
   },
