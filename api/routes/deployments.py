@@ -188,7 +188,7 @@ async def list_revision_changes(
     since: Annotated[int, Query(ge=1, le=MAX_ID, description="The revision to compare with.")],
     context: ContextDep,
 ) -> RevisionDiff:
-    """Return what changes from revision `since` to this one. A secret is reported as changed, without its value."""
+    """Return the changes from revision `since` to this one. A secret is reported as changed, without its value."""
     await context.store.apps.get(app)
     before, after = [await _load_revision(context.store, app, each) for each in (since, number)]
     return RevisionDiff(changes=diff_revisions(before, after))

@@ -38,7 +38,7 @@ class _Setting(NamedTuple):
 
 
 def diff_revisions(before: Revision, after: Revision) -> list[RevisionChange]:
-    """Return what changes from `before` to `after`, ordered by component and field."""
+    """Return the changes from `before` to `after`, ordered by component and field."""
     old, new = dict(_list_settings(before)), dict(_list_settings(after))
     unpaired = {c.name for c in before.components} ^ {c.name for c in after.components}
     return [

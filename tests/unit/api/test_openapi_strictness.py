@@ -16,7 +16,7 @@ V1 = "/api/v1"
     ("path", "methods"),
     [
         (f"{V1}/apps", "GET, POST"),
-        (f"{V1}/apps/shop", "DELETE, GET"),
+        (f"{V1}/apps/shop", "DELETE, GET, PATCH"),
         (f"{V1}/apps/shop/settings", "GET, PATCH"),
         (f"{V1}/communication/routes/x/y", "DELETE, PUT"),
         (f"{V1}/node", "GET"),

@@ -991,7 +991,7 @@ export interface paths {
         };
         /**
          * Compare two revisions
-         * @description Return what changes from revision `since` to this one. A secret is reported as changed, without its value.
+         * @description Return the changes from revision `since` to this one. A secret is reported as changed, without its value.
          */
         get: operations["diffRevisions"];
         put?: never;
