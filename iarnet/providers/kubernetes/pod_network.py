@@ -114,7 +114,7 @@ def _delay_stop_signal(pod: dict[str, Any], container: dict[str, Any], spec: Ins
     configured = spec.container.drain_timeout_s
     if seconds := default if configured is None else math.ceil(configured):
         container.setdefault("lifecycle", {})["preStop"] = {"sleep": {"seconds": seconds}}
-        pod["terminationGracePeriodSeconds"] = math.ceil(spec.container.stop_grace_period_s) + seconds
+        pod["terminationGracePeriodSeconds"] += seconds
 
 
 def _missing_service_error(spec: InstanceSpec, problem: str) -> ProviderUnavailable:

@@ -85,6 +85,8 @@ def build_pod_template(
         "stdin": spec.container.stdin,
         **_build_probes(spec, data.probe_command),
     }
+    # The API server refuses a sleep hook that is longer than the grace period.
+    min_grace_period_s = _MIN_UPTIME_S if "lifecycle" in container else 0
     pull_secrets = [*options.pull_secrets, *([data.source] if data.has_pull_credentials else [])]
     pod = {
         "containers": [_omit_empty(container)],
@@ -101,7 +103,7 @@ def build_pod_template(
             *data.volumes,
         ],
         "restartPolicy": "Never" if spec.kind == "job" else "Always",
-        "terminationGracePeriodSeconds": math.ceil(spec.container.stop_grace_period_s),
+        "terminationGracePeriodSeconds": max(math.ceil(spec.container.stop_grace_period_s), min_grace_period_s),
         "automountServiceAccountToken": False,
         # The sandbox's process becomes PID 1, which reaps zombies and leaves the program its default signal handlers.
         "shareProcessNamespace": spec.container.init,
