@@ -1,6 +1,5 @@
 """Sign-in, preferences, navigation and recovery: what all pages of the console share."""
 
-import re
 from collections.abc import Callable
 
 import pytest
@@ -93,7 +92,7 @@ def test_keyboard_and_palette(page: Page) -> None:
     page.get_by_role("combobox").fill("add a resource")
     expect(page.get_by_role("option", selected=True)).to_have_text("Add a resource")
     page.keyboard.press("Enter")
-    expect(page.get_by_role("dialog", name=re.compile("Add.* resource"))).to_be_visible()
+    expect(page.get_by_role("dialog", name="Add a resource")).to_be_visible()
 
 
 @pytest.mark.slow

@@ -25,7 +25,7 @@ const TABS = Object.keys(appMessages.tab).filter((tab) => tab !== "overview") as
 const ACTION_ICONS = { deploy: Rocket, start: Play, restart: RotateCw, stop: Square };
 const SHORTCUTS = [
   { name: "import", to: "/import" },
-  { name: "addResource", to: "/resources?add=1" },
+  { name: "addResource", to: "/resources?dialog=add" },
   { name: "addPeer", to: "/network?dialog=add" },
   { name: "createToken", to: "/network?dialog=token" },
 ] as const;
