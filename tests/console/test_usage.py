@@ -71,6 +71,8 @@ def test_measures_a_running_application_and_operates_it(
             re.compile("web.*latest")
         )
     assert_accessible(page)
+    page.get_by_role("combobox", name="Component").select_option("jobs")
+    expect(page.get_by_role("figure", name="Memory").get_by_role("button")).to_have_text(re.compile("^jobs-0"))
     provider = node.api("GET", "/api/v1/providers/local-docker/usage").json()
     assert provider["machine"]["memory_bytes"] > provider["applications"]["memory_bytes"] > 0
 
