@@ -109,6 +109,8 @@ def test_an_edit_is_deployed_compared_and_exported(node: NodeProcess, page: Page
     identity = ("-c", "user.name=tests", "-c", "user.email=tests@example.com")
     subprocess.run(["git", *identity, "am", download.value.path()], cwd=upstream.path, check=True)
     assert (upstream.path / "public/index.html").read_bytes() == edited
+    page.get_by_role("button", name="Deploy", exact=True).click()
+    expect(page.get_by_role("dialog")).to_contain_text("Deploying the latest commit replaces them.")
 
 
 @pytest.mark.slow
@@ -155,21 +157,26 @@ def test_a_huge_tree_is_bounded_and_searchable(node: NodeProcess, page: Page, tm
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize(("app", "query"), [("code-editor", "at=edits"), ("code-diff", "from=deployed&to=edits")])
 def test_highlighted_code_is_accessible_in_the_dark_and_in_chinese(
-    node: NodeProcess, open_page: Callable[..., Page], take_screenshots: Callable[..., None], tmp_path: Path
+    node: NodeProcess,
+    open_page: Callable[..., Page],
+    take_screenshots: Callable[..., None],
+    tmp_path: Path,
+    app: str,
+    query: str,
 ) -> None:
     upstream = example("shop", tmp_path)
-    node.ok("import", upstream.url, "--name", "code-shop")
-    file = max(upstream.path.rglob("*.py"), key=lambda path: path.stat().st_size)
-    name = file.relative_to(upstream.path)
-    file.write_text(file.read_text().replace("\nimport ", "\nimport logging\nimport ", 1).replace("shop", "store"))
-    node.ok("code", "save", "code-shop", f"{name}={file}", "--delete", "README.md", "--message", "Rename the shop")
-    paths = {"code": f"code?path={name}", "code-diff": f"code?from=deployed&to=edits&path={name}"}
-    for title, path in paths.items():
-        page = open_page(f"/ui/apps/code-shop/{path}", theme="dark", language="zh")
-        wait_for_highlighting(page)
-        assert_accessible(page)
-        take_screenshots(title, f"/ui/apps/code-shop/{path}", wait_for_highlighting)
+    node.ok("import", upstream.url, "--name", app)
+    upstream.replace("api/main.py", "import json\n", "import json\nimport logging\n")
+    upstream.replace("api/main.py", "shop's", "store's")
+    edit = f"api/main.py={upstream.path / 'api/main.py'}"
+    node.ok("code", "save", app, edit, "--delete", "README.md", "--message", "Rename the shop")
+    path = f"/ui/apps/{app}/code?{query}&path=api/main.py"
+    page = open_page(path, theme="dark", language="zh")
+    wait_for_highlighting(page)
+    assert_accessible(page)
+    take_screenshots(app, path, wait_for_highlighting)
 
 
 def wait_for_highlighting(page: Page, _language: str = "") -> None:

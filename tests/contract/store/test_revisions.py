@@ -1,9 +1,12 @@
 """Contract of the revision repository: source snapshots, analyses and revisions."""
 
+import asyncio
+
 import pytest
 
 from iarnet.errors import Conflict
 from iarnet.models.analysis import Analysis, Evidence
+from iarnet.models.source import SourceEdit
 from iarnet.store.sql import SqlStore
 from tests.contract.store.builders import (
     COMMIT,
@@ -34,6 +37,29 @@ async def test_the_newest_source_is_the_one_fetched_last(store: SqlStore, clock:
     )
     assert await store.revisions.find_source_by_tree("shop", "f" * 40) is None
     assert await store.revisions.find_source_by_tree("other", TREE) is None
+
+
+async def test_the_branch_of_edits_moves_only_from_its_head(store: SqlStore, clock: ManualClock) -> None:
+    await store.apps.create("shop", GIT)
+    imported, parent = source(clock.now), COMMIT
+    await store.revisions.save_source(imported)
+    clock.advance(1)
+    edit = {"edit": SourceEdit(base=COMMIT, pack="")}
+    for digits in ("123", "456"):
+        edits = [source(clock.now, commit=digit * 40).model_copy(update=edit) for digit in digits]
+        appends = (store.revisions.append_edit(each, parent) for each in edits)
+        results = await asyncio.gather(*appends, return_exceptions=True)
+        assert sum(isinstance(result, Conflict) for result in results) == 2
+        winner = edits[results.index(None)]
+        assert await store.revisions.get_edit_head("shop") == winner
+        assert [each for each in edits if await store.revisions.get_source("shop", each.commit)] == [winner]
+        parent = winner.commit
+    assert await store.revisions.get_source("shop") == imported, "an edit is not an import"
+    with pytest.raises(Conflict):
+        await store.revisions.discard_edits("shop", COMMIT)
+    await store.revisions.discard_edits("shop", parent)
+    assert await store.revisions.get_edit_head("shop") is None
+    assert await store.revisions.get_source("shop", parent) == winner
 
 
 async def test_an_analysis_is_found_by_its_tree(store: SqlStore) -> None:

@@ -1,6 +1,7 @@
 import { useState } from "react";
 import { useNavigate } from "react-router";
 import { Checkbox, ConfirmDialog, toast } from "@/components";
+import { ReplacedEditsWarning } from "../code/ReplacedEditsWarning";
 import { getRunPath } from "../deployments/follow";
 import { startAction } from "./actions";
 import { type Action, getCliArguments } from "./lifecycle";
@@ -43,6 +44,7 @@ export function ActionDialog({ action, app, component, onClose }: ActionDialogPr
       onConfirm={confirm}
     >
       {action === "deploy" && <Checkbox label={t("fetchLatest")} checked={fetch} onCheckedChange={setFetch} />}
+      {action === "deploy" && fetch && <ReplacedEditsWarning app={app} />}
       {action === "delete" && <DataChoice deleteData={deleteData} onChange={setDeleteData} />}
     </ConfirmDialog>
   );

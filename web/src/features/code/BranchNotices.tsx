@@ -39,7 +39,7 @@ export function BranchNotices({ app, branch, commit, drafts, onOpenEdits }: Bran
       {t("downloadPatch")}
     </Button>
   );
-  return <Alert action={action}>{t("discardedDeployed")}</Alert>;
+  return <Alert action={action}>{t("unpushedDeployed")}</Alert>;
 }
 
 interface NewerEditNoticeProps {

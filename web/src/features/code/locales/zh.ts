@@ -71,7 +71,7 @@ export const zh: Translation<typeof en> = {
   discardTitle: "丢弃这些编辑？",
   discardHint: "已部署的内容会继续运行。如需保留副本，请先下载补丁。",
   editsDeployed: "这些编辑已部署，但只存在于本节点。部署最新提交会替换它们；如需保留，请将补丁应用到 Git 仓库。",
-  discardedDeployed: "已部署的提交包含 Git 仓库中没有的编辑。部署最新提交会替换它们。",
+  unpushedDeployed: "已部署的提交包含 Git 仓库中没有的编辑。部署最新提交会替换它们。",
   otherVersion: "此版本为只读，因为新的更改只能基于已保存的编辑。",
   openEdits: "打开编辑",
   outdated: "这些编辑基于 {{base}}，而最新导入的是 {{latest}}。部署它们不会包含两者之间的差异。",
