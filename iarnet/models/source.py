@@ -20,7 +20,7 @@ class GitSource(Value):
 
 
 class SourceEdit(Value):
-    """What recreates a commit that was saved on a node and exists in no remote repository.
+    """The objects of a commit that was saved on a node and exists in no remote repository.
 
     `pack` is a thin Git pack, in Base64, with all objects that were added since the upstream commit `base`.
     """

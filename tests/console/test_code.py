@@ -27,7 +27,10 @@ def get_file(page: Page, name: str) -> Locator:
 
 
 def get_text(page: Page) -> Locator:
-    return page.locator(".view-lines").last
+    """Wait for the editor, whose 3 MB of JavaScript load slowly on a busy machine, and return its text area."""
+    lines = page.locator(".view-lines").last
+    lines.wait_for(timeout=180_000)
+    return lines
 
 
 def append_text(page: Page, text: str) -> None:
