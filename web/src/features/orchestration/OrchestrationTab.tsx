@@ -20,7 +20,7 @@ import { draftQuery } from "./queries";
 export default function OrchestrationTab() {
   const t = useT();
   const app = useApp();
-  const { changes, apply, isValidating, drop, undo, clear } = usePendingChanges(app.name, app.created_at);
+  const { changes, apply, isValidating, drop, undo, clear, submit } = usePendingChanges(app);
   const query = useQuery({ ...draftQuery(app.name, changes), placeholderData: keepPreviousData });
   const [dialog, setDialog] = useState<"plan" | "export" | "discard">();
   const close = () => setDialog(undefined);
@@ -89,7 +89,7 @@ export default function OrchestrationTab() {
       {draft && <DraftProblems draft={draft} />}
       {draft && <GraphEditor draft={draft} apply={apply} decorate={decorate} />}
       {draft && <DraftNotices draft={draft} apply={apply} />}
-      {draft && dialog === "plan" && <PlanDialog draft={draft} changes={changes} onStarted={clear} onClose={close} />}
+      {draft && dialog === "plan" && <PlanDialog draft={draft} changes={changes} onStarted={submit} onClose={close} />}
       {dialog === "export" && <ExportDialog app={app.name} settings={changes} onClose={close} />}
       <ConfirmDialog
         destructive
@@ -107,7 +107,7 @@ export default function OrchestrationTab() {
 interface PlanDialogProps {
   draft: Draft;
   changes: Changes;
-  onStarted: () => void;
+  onStarted: (run: string) => void;
   onClose: () => void;
 }
 

@@ -1,5 +1,14 @@
 import { expect, test } from "vitest";
-import { connect, disconnect, dropUnchanged, findCycle, findFreeName, isValidName, removeComponent } from "./changes";
+import {
+  connect,
+  disconnect,
+  dropUnchanged,
+  findCycle,
+  findFreeName,
+  isSettled,
+  isValidName,
+  removeComponent,
+} from "./changes";
 
 const WEB_API = { from: "web", to: "api", type: "http", condition: "healthy", env: null } as const;
 const EDGES = [WEB_API, { from: "api", to: "db" }];
@@ -33,4 +42,14 @@ test("drops changes that have no effect", () => {
 test("validates and numbers names", () => {
   expect(["db", "a-1", "", "Db", "-a", "a.b", "a".repeat(41)].filter(isValidName)).toEqual(["db", "a-1"]);
   expect(findFreeName("redis", ["redis", "redis-2"])).toBe("redis-3");
+});
+
+test.each([
+  ["old", "succeeded", false],
+  ["own", "running", false],
+  ["own", "rolled-back", false],
+  ["own", "succeeded", true],
+  ["later", "running", true],
+])("settles submitted changes when the %s deployment is %s: %s", (run_id, status, settled) => {
+  expect(isSettled({ run: "own", previous: "old" }, { run_id, status })).toBe(settled);
 });

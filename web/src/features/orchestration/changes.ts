@@ -66,3 +66,14 @@ export function removeComponent(overrides: Overrides, name: string): Changes {
 export function toSetOptions(changes: Changes): string[] {
   return Object.entries(changes).flatMap(([key, value]) => ["--set", `${key}=${value}`]);
 }
+
+/** The run that deploys pending changes, and the run of the deployment before it. */
+export interface Submission {
+  run: string;
+  previous?: string;
+}
+
+/** Return whether submitted changes are no longer pending: their deployment succeeded, or a later one has begun. */
+export function isSettled({ run, previous }: Submission, latest: { run_id: string; status: string } | null): boolean {
+  return latest?.run_id === run ? latest.status === "succeeded" : !!latest && latest.run_id !== previous;
+}

@@ -10,7 +10,7 @@ import { type Changes, type Draft, toSetOptions } from "./changes";
  *
  * Once the deployment has started, `onStarted` is called and its page opens.
  */
-export function usePlannedDeployment(draft: Draft, settings: Changes, onStarted?: () => void) {
+export function usePlannedDeployment(draft: Draft, settings: Changes, onStarted?: (run: string) => void) {
   const navigate = useNavigate();
   const { app, commit } = draft.source;
   const params = { path: { app } };
@@ -28,7 +28,7 @@ export function usePlannedDeployment(draft: Draft, settings: Changes, onStarted?
     mutationFn: () =>
       unwrap(api.POST("/api/v1/apps/{app}/deploy", { params, body: { ...body, orphan_volumes: orphanVolumes } })),
     onSuccess: (run) => {
-      onStarted?.();
+      onStarted?.(run.run_id);
       return navigate(getRunPath(run));
     },
   });

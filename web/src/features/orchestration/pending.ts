@@ -1,29 +1,46 @@
 import { useMutation, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
-import { type Changes, dropUnchanged } from "./changes";
+import type { Schemas } from "@/api/client";
+import { type Changes, dropUnchanged, isSettled, type Submission } from "./changes";
 import { draftQuery, overridesQuery } from "./queries";
 
-/** Keep the changes to an application that are not applied yet. They survive a reload, but never leave the tab. */
-export function usePendingChanges(app: string, createdAt: string) {
+interface Pending {
+  /** The changes after each edit, the latest last. */
+  history: Changes[];
+  submission?: Submission;
+}
+
+const NOTHING: Pending = { history: [] };
+
+/**
+ * Keep the changes to an application that are not applied yet. They survive a reload, but never leave the tab.
+ *
+ * They also survive a deployment that fails, whose rollback reverts the overrides, so that they can be corrected.
+ */
+export function usePendingChanges({ name: app, created_at, deployment }: Schemas["AppView"]) {
   const client = useQueryClient();
   // The time of creation tells an application from a deleted one with the same name.
-  const key = `iarnet.changes.${app}.${createdAt}`;
-  const read = (): Changes[] => JSON.parse(sessionStorage.getItem(key) ?? "[]");
-  const [history, setHistory] = useState(read);
-  function save(next: Changes[]) {
-    if (next.length) sessionStorage.setItem(key, JSON.stringify(next));
+  const key = `iarnet.changes.${app}.${created_at}`;
+  const read = (): Pending => JSON.parse(sessionStorage.getItem(key) ?? "null") ?? NOTHING;
+  const getHistory = ({ history, submission }: Pending) =>
+    submission && isSettled(submission, deployment) ? [] : history;
+  const [pending, setPending] = useState(read);
+  function save(history: Changes[], submission?: Submission) {
+    if (history.length) sessionStorage.setItem(key, JSON.stringify({ history, submission }));
     else sessionStorage.removeItem(key);
-    setHistory(next);
+    setPending({ history, submission });
   }
   const edit = useMutation({
     // Each edit builds on the result of the one before.
     scope: { id: key },
     mutationFn: async (patch: Changes) => {
-      const next = dropUnchanged({ ...read().at(-1), ...patch }, await client.fetchQuery(overridesQuery(app)));
+      const before = getHistory(read());
+      const next = dropUnchanged({ ...before.at(-1), ...patch }, await client.fetchQuery(overridesQuery(app)));
       await client.fetchQuery(draftQuery(app, next));
-      save([...read(), next]);
+      save([...before, next]);
     },
   });
+  const history = getHistory(pending);
   const changes = history.at(-1) ?? {};
   return {
     changes,
@@ -33,5 +50,7 @@ export function usePendingChanges(app: string, createdAt: string) {
     drop: (override: string) => save([...history, { ...changes, [override]: "" }]),
     undo: history.length > 0 ? () => save(history.slice(0, -1)) : undefined,
     clear: () => save([]),
+    /** Record the run that deploys the changes. */
+    submit: (run: string) => save(history, { run, previous: deployment?.run_id }),
   };
 }
