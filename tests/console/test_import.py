@@ -170,4 +170,5 @@ def test_url_becomes_a_running_shop(
     assert httpx.get(f"{node.address('web-shop', 'web')}/status", timeout=60).status_code == 200
     path = "/ui/apps/web-shop/orchestration"
     take_screenshots("orchestration", path, lambda p, _: p.locator("[data-component=api]").click())
+    page.close()  # it would request the deleted application
     node.ok("delete", "web-shop", "--yes", "--delete-data")
