@@ -45,7 +45,7 @@ async def register_provider(
 async def check_registration(
     context: ApiContext, principal: Principal, request: ProviderRegistration
 ) -> ConnectionTest:
-    """Test what `register_provider` would connect to, and keep nothing. Raises `Forbidden`."""
+    """Test the connection of a registration, and keep nothing. Raises `Forbidden`."""
     _authorize_service_account(principal, request)
     try:
         await _require_unregistered(context, request.id)

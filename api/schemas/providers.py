@@ -138,6 +138,6 @@ class Workload(Value):
 
 
 class WorkloadList(Value):
-    """What runs where, sorted by provider, application and component."""
+    """List of workloads, sorted by provider, application and component."""
 
     workloads: list[Workload]

@@ -174,7 +174,7 @@ class ProviderHealth(Value):
 
 
 class ProviderInspection(Value):
-    """What a connection test found. `capacity` is the whole machine's or cluster's, or None if it cannot be used."""
+    """Result of a connection test. `capacity` is the whole machine's or cluster's, or None if it cannot be used."""
 
     health: ProviderHealth
     capacity: Capacity | None = None

@@ -9142,7 +9142,7 @@ export interface components {
         };
         /**
          * SourceEdit
-         * @description What recreates a commit that was saved on a node and exists in no remote repository.
+         * @description The objects of a commit that was saved on a node and exists in no remote repository.
          *
          *     `pack` is a thin Git pack, in Base64, with all objects that were added since the upstream commit `base`.
          */
@@ -9636,7 +9636,7 @@ export interface components {
         };
         /**
          * WorkloadList
-         * @description What runs where, sorted by provider, application and component.
+         * @description List of workloads, sorted by provider, application and component.
          */
         WorkloadList: {
             /** Workloads */
