@@ -68,6 +68,7 @@ async def address(app: FastAPI, shop: ApiContext, temporal: Client, membership: 
     reach = {"providers": attached, "add_provider": attached.add, "remove_provider": attached.remove}
     app.state.context = api_context = replace(shop, membership=membership, **node, **reach)
     facts = StubActivities(shop.store, Analysis(tree=TREE, components=(WEB, DB), edges=EDGES), shop.clock)
+    app.openapi()  # Schemathesis waits only 10 s for the document, and the first build can take longer under load
     server = uvicorn.Server(uvicorn.Config(app, port=0, access_log=False, lifespan="off", log_level="warning"))
     async with create_stub_worker(temporal, api_context.task_queue, facts, shop.secrets):
         await temporal.start_workflow("HealthWatch", id="watch.shop", task_queue=api_context.task_queue)
