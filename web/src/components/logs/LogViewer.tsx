@@ -81,7 +81,13 @@ export function LogViewer(props: LogViewerProps) {
     <div className={cn("flex min-w-0 flex-col overflow-hidden rounded-lg border bg-surface", props.className)}>
       <div className="flex flex-wrap items-center gap-2 border-b p-2">
         {props.title && <h2 className="mr-auto px-2 font-semibold max-sm:basis-full">{props.title}</h2>}
-        <div className={cn("flex min-w-0 flex-1 basis-52 items-center", props.title && "sm:max-w-sm")}>
+        <div
+          className={cn(
+            "flex min-w-0 flex-1 items-center",
+            search ? "basis-80" : "basis-52",
+            props.title && "sm:max-w-sm",
+          )}
+        >
           <SearchInput
             label={t("search")}
             value={search}
@@ -93,12 +99,9 @@ export function LogViewer(props: LogViewerProps) {
           {search && (
             <>
               <span role="status" className="whitespace-nowrap px-2 text-xs text-muted tabular-nums">
-                {matches.length
-                  ? t("position", {
-                      position: selected === undefined ? "–" : formatNumber(selected + 1),
-                      total: formatNumber(matches.length),
-                    })
-                  : t("noMatches")}
+                {selected === undefined
+                  ? t("matches", { count: matches.length, total: formatNumber(matches.length) })
+                  : t("position", { position: formatNumber(selected + 1), total: formatNumber(matches.length) })}
               </span>
               <IconButton size="sm" label={t("previous")} disabled={!matches.length} onClick={() => step(-1)}>
                 <ChevronUp />

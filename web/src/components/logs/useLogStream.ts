@@ -1,4 +1,5 @@
 import { useEffect, useState } from "react";
+import { flushSync } from "react-dom";
 import type { Schemas } from "@/api/client";
 import { CONNECTION_FAILED, toProblem } from "@/api/errors";
 import { streamEvents } from "@/api/sse";
@@ -57,12 +58,16 @@ async function followLogs({ app, ...source }: LogSource, signal: AbortSignal, pu
     stream = { ...stream, lines, truncated: lines.length < id };
     pending = [];
   };
-  const timer = setInterval(() => {
+  const flush = () => {
+    if (signal.aborted) return;
+    const started = performance.now();
     merge();
-    if (stream !== published) publish(stream);
+    if (stream !== published) flushSync(() => publish(stream));
     published = stream;
-  }, FLUSH_INTERVAL_MS);
-  signal.addEventListener("abort", () => clearInterval(timer));
+    // An update takes longer as lines accumulate. It must leave most of the time to reading and to the user.
+    setTimeout(flush, Math.max(FLUSH_INTERVAL_MS, 4 * (performance.now() - started)));
+  };
+  setTimeout(flush, FLUSH_INTERVAL_MS);
   const onOpen = () => {
     // The stream of a stopped application opens and ends at once.
     if (stream.state !== "ended") stream = { ...stream, ...LIVE };

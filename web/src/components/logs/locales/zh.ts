@@ -6,7 +6,7 @@ export const zh: Translation<typeof en> = {
   previous: "上一个匹配项",
   next: "下一个匹配项",
   position: "{{position}} / {{total}}",
-  noMatches: "无匹配项",
+  matches_other: "{{total}} 个匹配项",
   onlyMatches: "只显示匹配的行",
   timestamps: "显示时间戳",
   wrap: "自动换行",
