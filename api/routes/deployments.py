@@ -4,6 +4,7 @@ import asyncio
 from typing import Annotated
 
 from fastapi import APIRouter, Path, Query
+from pydantic import Field
 
 from api.deps import ContextDep, RunsDep
 from api.errors import error_responses
@@ -30,7 +31,7 @@ class DeploymentList(Value):
 class DeploymentBuildLog(Value):
     """Output of a deployment's build. Only a component's last build is kept: `replaced` means that it is gone."""
 
-    lines: tuple[str, ...] = ()
+    lines: tuple[str, ...] = Field(default=(), examples=[["Step 1/5 : FROM node:20-slim"]])
     replaced: bool = False
 
 

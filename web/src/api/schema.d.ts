@@ -5283,6 +5283,9 @@ export interface components {
             /**
              * Lines
              * @default []
+             * @example [
+             *       "Step 1/5 : FROM node:20-slim"
+             *     ]
              */
             lines: string[];
             /**
