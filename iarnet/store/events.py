@@ -64,7 +64,8 @@ class SqlEventRepository:
 
         def work(connection: Connection) -> dict[str, list[AppEvent]]:
             latest: dict[str, list[AppEvent]] = {}
-            for event in map(_row_to_event, connection.execute(_LATEST, {"per_app": per_app})):
+            for row in select_rows(connection, _LATEST, {"per_app": per_app}):
+                event = _row_to_event(row)
                 latest.setdefault(event.app, []).append(event)
             return latest
 
