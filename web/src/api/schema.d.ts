@@ -5699,7 +5699,8 @@ export interface components {
          * @description The components that a deployment without a fetch would run.
          *
          *     `overrides` includes those of the request. `detected_edges` are the dependencies without overrides, and `removed`
-         *     lists the components that overrides remove. The draft cannot be deployed while it has `missing` variables or `problems`.
+         *     lists the components that overrides remove. The draft cannot be deployed while it has `missing` variables or
+         *     `problems`.
          */
         Draft: {
             source: components["schemas"]["SourceSnapshot"];
