@@ -85,6 +85,7 @@ class ProviderRegistry:
 
     async def resolve_registration(self, registration: ProviderRegistration) -> ProviderRegistration:
         """Return a new registration as it must be stored. Raises what `register` does, or `ProviderUnavailable`."""
+        _check_url(registration.url)
         factory = self._factories.get(registration.type)
         if isinstance(factory, RegistrationResolver):
             return await factory.resolve_registration(registration)
@@ -186,3 +187,18 @@ def registered_provider_info(registration: ProviderRegistration, node: str) -> P
         home=node,
         labels=registration.labels,
     )
+
+
+def _check_url(url: str) -> None:
+    """Refuse a malformed URL, and a password: the URL is stored unencrypted and shown. Errors don't repeat it."""
+    try:
+        parts = urlsplit(url)
+        is_well_formed, _ = url.isprintable(), parts.port
+    except ValueError:
+        is_well_formed = False
+    if not is_well_formed:
+        hint = "Check the host and the port, as in ssh://user@host:22, tcp://host:2376 or https://host:6443."
+        raise InvalidInput("The provider's URL is malformed.", where="url", hint=hint)
+    if parts.password is not None:
+        hint = "Remove the password from the URL. Use an SSH key, a client certificate or a token instead."
+        raise InvalidInput("The provider's URL contains a password.", where="url", hint=hint)

@@ -42,3 +42,22 @@ async def test_registers_a_type_once_it_has_a_factory_and_deletes_its_credential
     assert (factory.directory / "credential").exists()
     await registry.unregister("lab")
     assert not factory.directory.exists()
+
+
+@pytest.mark.parametrize(
+    ("url", "problem"),
+    [
+        ("ssh://me:s3cret@localhost:1", "contains a password"),
+        ("ssh://me:s3cret@localhost:port", "is malformed"),
+        ("ssh://localhost:99999", "is malformed"),
+        ("ssh://local\0host", "is malformed"),
+        ("tcp://[", "is malformed"),
+    ],
+)
+async def test_refuses_a_malformed_url_or_one_with_a_password(url: str, problem: str) -> None:
+    registry = ProviderRegistry(node="here", owner="here", secrets=PlainSecrets())
+    registration = ProviderRegistration(id="lab", name="Lab", type="docker", url=url)
+    for operation in (registry.resolve_registration, registry.inspect):
+        with pytest.raises(InvalidInput, match=problem) as refused:
+            await operation(registration)
+        assert "s3cret" not in f"{refused.value} {refused.value.where} {refused.value.hint}"
