@@ -1,5 +1,6 @@
 import { editor, KeyCode } from "monaco-editor/editor";
 import { useEffect, useEffectEvent, useRef } from "react";
+import { flushSync } from "react-dom";
 import { useTheme } from "@/lib/theme";
 import { normalizeText } from "./lineEndings";
 import { applyTheme, createModel, EDITOR_OPTIONS } from "./monaco";
@@ -25,7 +26,8 @@ export function TextEditor({ path, text, label, onChange }: TextEditorProps) {
     const model = createModel(path, getText());
     const created = editor.create(element, { ...EDITOR_OPTIONS, model });
     created.onDidChangeModelContent(({ isFlush }) => {
-      if (!isFlush) reportChange(model.getValue(editor.EndOfLinePreference.LF));
+      // A later render could be a keystroke behind. Its `text` would replace the model's and reset the cursor.
+      if (!isFlush) flushSync(() => reportChange(model.getValue(editor.EndOfLinePreference.LF)));
     });
     const leave = created.addAction({
       id: "leave",
