@@ -75,6 +75,33 @@ def test_keyboard_browsing_keeps_markup_inert(node: NodeProcess, page: Page, tmp
 
 
 @pytest.mark.slow
+def test_fast_typing_is_saved_in_order(node: NodeProcess, page: Page, tmp_path: Path) -> None:
+    node.ok("import", create_site(tmp_path / "code-typing").url)
+    page.goto("/ui/apps/code-typing/code?path=Dockerfile")
+    get_text(page).click()
+    page.keyboard.press("Control+End")
+    typed = "# " + " ".join(map(str, range(40)))
+    page.keyboard.type(typed)
+    save_changes(page, "Add a comment")
+    expect(page.get_by_label("Version")).to_contain_text("1 edit")
+    assert node.ok("code", "cat", "code-typing", "Dockerfile", "--at", "edits").out == DOCKERFILE + typed
+
+
+@pytest.mark.slow
+def test_actions_that_ignore_or_delete_edits_say_so(node: NodeProcess, page: Page, tmp_path: Path) -> None:
+    node.ok("import", create_site(tmp_path / "code-ignored").url)
+    (tmp_path / "note").write_text("note\n")
+    node.ok("code", "save", "code-ignored", f"note.txt={tmp_path / 'note'}", "--message", "Add a note")
+    page.goto("/ui/apps/code-ignored")
+    page.get_by_role("button", name="Deploy", exact=True).first.click()
+    expect(page.get_by_role("dialog")).to_contain_text("does not deploy your latest saved edits")
+    page.get_by_role("button", name="Cancel").click()
+    page.get_by_role("button", name="More actions").click()
+    page.get_by_role("menuitem", name="Delete").click()
+    expect(page.get_by_role("dialog")).to_contain_text("saved code edits are removed")
+
+
+@pytest.mark.slow
 def test_an_edit_is_deployed_compared_and_exported(node: NodeProcess, page: Page, tmp_path: Path) -> None:
     upstream = create_site(tmp_path / "code-site")
     node.ok("deploy", upstream.url)

@@ -44,7 +44,7 @@ export function ActionDialog({ action, app, component, onClose }: ActionDialogPr
       onConfirm={confirm}
     >
       {action === "deploy" && <Checkbox label={t("fetchLatest")} checked={fetch} onCheckedChange={setFetch} />}
-      {action === "deploy" && fetch && <ReplacedEditsWarning app={app} />}
+      {action === "deploy" && <ReplacedEditsWarning app={app} fetch={fetch} />}
       {action === "delete" && <DataChoice deleteData={deleteData} onChange={setDeleteData} />}
     </ConfirmDialog>
   );

@@ -3,9 +3,10 @@ import { Alert } from "@/components";
 import { useT } from "./locales";
 import { branchQuery } from "./queries";
 
-/** Warn that deploying the latest commit replaces the deployed edits, if there are any. */
-export function ReplacedEditsWarning({ app }: { app: string }) {
+/** Warn that a deployment replaces the deployed edits, or that it leaves out saved ones. */
+export function ReplacedEditsWarning({ app, fetch }: { app: string; fetch: boolean }) {
   const t = useT();
   const { data } = useQuery(branchQuery(app));
-  return data?.deployed_is_edit ? <Alert tone="warning">{t("unpushedDeployed")}</Alert> : null;
+  if (fetch && data?.deployed_is_edit) return <Alert tone="warning">{t("unpushedDeployed")}</Alert>;
+  return data?.head && data.head !== data.deployed ? <Alert tone="warning">{t("editsLeftOut")}</Alert> : null;
 }

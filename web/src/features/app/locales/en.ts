@@ -73,7 +73,7 @@ export const en = {
     delete: {
       label: "Delete",
       title: "Delete {{name}}?",
-      effect: "Instances, revisions, variables and domains are removed. This cannot be undone.",
+      effect: "Instances, revisions, variables, domains and saved code edits are removed. This cannot be undone.",
       started: "Deleting {{name}}",
     },
   },

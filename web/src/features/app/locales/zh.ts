@@ -76,7 +76,7 @@ export const zh: Translation<typeof en> = {
     delete: {
       label: "删除",
       title: "删除 {{name}}？",
-      effect: "实例、版本、变量和域名都将被删除，且无法撤销。",
+      effect: "实例、版本、变量、域名和已保存的代码编辑都将被删除，且无法撤销。",
       started: "正在删除 {{name}}",
     },
   },

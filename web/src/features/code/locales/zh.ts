@@ -71,6 +71,7 @@ export const zh: Translation<typeof en> = {
   discardTitle: "丢弃这些编辑？",
   discardHint: "已部署的内容会继续运行。如需保留副本，请先下载补丁。",
   editsDeployed: "这些编辑已部署，但只存在于本节点。部署最新提交会替换它们；如需保留，请将补丁应用到 Git 仓库。",
+  editsLeftOut: "此操作不会部署最近保存的编辑。如需运行它们，请在“代码”标签页中选择“部署编辑”。",
   unpushedDeployed: "已部署的提交包含 Git 仓库中没有的编辑。部署最新提交会替换它们。",
   otherVersion: "此版本为只读，因为新的更改只能基于已保存的编辑。",
   openEdits: "打开编辑",

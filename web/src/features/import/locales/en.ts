@@ -46,7 +46,8 @@ export const en = {
   discardImport: "Discard import",
   discardName: "Discard {{name}}",
   discardTitle: "Discard the import of {{name}}?",
-  discardDescription: "This deletes the application with its corrections and variables. The repository stays as it is.",
+  discardDescription:
+    "This deletes the application with its corrections, variables and saved code edits. The repository stays as it is.",
   discarded: "Discarded {{name}}.",
   components_one: "{{count}} component",
   components_other: "{{count}} components",

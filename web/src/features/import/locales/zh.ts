@@ -48,7 +48,7 @@ export const zh: Translation<typeof en> = {
   discardImport: "放弃导入",
   discardName: "放弃 {{name}}",
   discardTitle: "放弃导入 {{name}}？",
-  discardDescription: "将删除该应用及其修正和变量，Git 仓库不受影响。",
+  discardDescription: "将删除该应用及其修正、变量和已保存的代码编辑，Git 仓库不受影响。",
   discarded: "已放弃导入 {{name}}。",
   components_other: "{{count}} 个组件",
   view: "视图",
