@@ -23,7 +23,7 @@ def test_overview_stays_live_across_a_restart(
 ) -> None:
     page = open_page(node=own_node)
     health, deployments = page.get_by_role("region", name="Health"), page.get_by_role("region", name="Deployments")
-    running = page.get_by_role("group", name="Running apps")
+    running = page.get_by_role("group", name="Running applications")
     expect(page.get_by_text("Deploy your first application")).to_be_visible()
     expect(health).to_contain_text("Everything is healthy")
     expect(page.get_by_role("meter", name="Memory")).to_have_attribute("aria-valuenow", re.compile(r"\d+"))

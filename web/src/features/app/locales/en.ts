@@ -5,7 +5,7 @@ export const en = {
   actions: "Actions",
   defaultBranch: "default branch",
   component: "Component",
-  provider: "Provider",
+  provider: "Resource",
   state: "State",
   name: "Name",
   save: "Save",

@@ -10,7 +10,7 @@ export const en = {
   duration: "Duration",
   actor: "Started by",
   component: "Component",
-  provider: "Provider",
+  provider: "Resource",
   reason: "Reason",
   notes: "Notes on the plan",
   leftovers: "Not rolled back",
@@ -113,7 +113,7 @@ export const en = {
     rejected: "Rejected",
     score: "Score",
     unfinished: "Not finished",
-    noChoice: "No other provider was considered.",
+    noChoice: "No other resource was considered.",
   },
   scorers: {
     fit: "memory fit",

@@ -29,7 +29,7 @@ export const en = {
   instances: "Instances",
   instance: "Instance",
   state: "State",
-  provider: "Provider",
+  provider: "Resource",
   uptime: "Uptime",
   restarts: "Restarts",
 };

@@ -37,7 +37,7 @@ export const zh: Translation<typeof en> = {
     stack: "技术栈",
     command: "启动命令",
     health: "健康检查",
-    resources: "资源",
+    resources: "预留",
     volume: "存储卷",
   },
   field: {

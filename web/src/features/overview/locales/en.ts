@@ -7,7 +7,7 @@ export const en = {
     description: "Paste a Git URL. IARNet detects the components, shows you the plan and runs them.",
   },
   tiles: {
-    apps: "Running apps",
+    apps: "Running applications",
     appsFine: "None failed or degraded",
     appsFailing: "{{count}} failed or degraded",
     changes: "In progress",

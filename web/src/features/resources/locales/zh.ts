@@ -3,7 +3,7 @@ import type { en } from "./en";
 
 export const zh: Translation<typeof en> = {
   title: "算力资源",
-  subtitle: "运行应用的 Docker 引擎、集群和对等节点。",
+  subtitle: "运行应用的 Docker 引擎、集群和对等节点。命令行中称为 provider。",
   add: "添加资源",
   edit: "编辑",
   refresh: "刷新",
