@@ -20,7 +20,7 @@ export function CardHeader({ title, description, actions, className }: CardHeade
   return (
     <div
       className={cn(
-        "flex min-h-12 flex-wrap items-center justify-between gap-x-4 gap-y-2 border-b px-4 py-2",
+        "flex min-h-12 flex-wrap items-center justify-between gap-x-4 gap-y-2 border-b px-4 py-2 max-sm:py-3",
         className,
       )}
     >

@@ -65,7 +65,11 @@ export function Dialog({
             }}
           >
             <div className="flex flex-col gap-4 overflow-y-auto px-5 pt-1 pb-5 *:shrink-0 empty:py-1">{children}</div>
-            {footer && <div className="flex flex-wrap items-center justify-end gap-2 border-t px-5 py-3">{footer}</div>}
+            {footer && (
+              <div className="flex flex-wrap items-center justify-end gap-2 border-t px-5 py-3 max-sm:*:data-command:basis-full max-sm:*:data-command:justify-start">
+                {footer}
+              </div>
+            )}
           </Body>
           <Primitive.Close asChild>
             <Button variant="ghost" aria-label={t("close")} className="absolute top-3 right-3 w-8 px-0">

@@ -1,13 +1,23 @@
 import type { ComponentProps } from "react";
 import { cn } from "@/lib/cn";
 
+interface TableProps extends ComponentProps<"table"> {
+  label: string;
+  /** On a phone, wrap each row's cells instead of scrolling. The cells must be clear without their headers. */
+  stacked?: boolean;
+}
+
 /** Show a table that scrolls sideways when it does not fit. Use plain `thead`, `tbody` and `tr` inside. */
-export function Table({ label, className, ...props }: ComponentProps<"table"> & { label: string }) {
+export function Table({ label, stacked, className, ...props }: TableProps) {
   return (
     <div tabIndex={0} className="relative overflow-x-auto rounded-[inherit]">
       <table
         aria-label={label}
-        className={cn("w-full text-left [&>tbody>tr]:border-t [&>tbody>tr:hover]:bg-subtle/50", className)}
+        className={cn(
+          "w-full text-left [&>tbody>tr]:border-t [&>tbody>tr:hover]:bg-subtle/50",
+          stacked && "table-stacked",
+          className,
+        )}
         {...props}
       />
     </div>

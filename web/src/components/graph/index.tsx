@@ -5,6 +5,7 @@ import { useT } from "./locales";
 import type { ComponentGraphProps } from "./types";
 
 export * from "./kinds";
+export * from "./stacks";
 export * from "./types";
 
 const GraphCanvas = lazy(() => import("./GraphCanvas"));

@@ -21,6 +21,12 @@ test("routes an edge around the component that it skips", () => {
   expect(bends.get("web->constructor")?.map(({ y }) => Math.abs(y - center) > NODE_HEIGHT / 2)).toEqual([true]);
 });
 
+test("aligns components whose edges cross", () => {
+  const edges = ["api", "worker"].flatMap((from) => ["db", "cache"].map((to) => ({ from, to })));
+  const { positions } = layOutGraph(["api", "worker", "db", "cache"], edges, false);
+  expect(new Set([...positions.values()].map(({ y }) => y)).size).toBe(2);
+});
+
 test("shrinks a graph to fit, but never enlarges it", () => {
   expect(getFitZoom(layOutGraph([], [], false), { width: 900, height: 400 })).toBe(1);
   expect(getFitZoom({ width: 1000, height: 100 }, { width: 532, height: 400 })).toBe(0.5);

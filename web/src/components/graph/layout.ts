@@ -36,7 +36,8 @@ export function layOutGraph(names: readonly string[], edges: readonly GraphEdge[
     rankdir: vertical ? "TB" : "LR",
     nodesep: vertical ? 20 : 28,
     ranksep: vertical ? 56 : 72,
-    edgesep: 4,
+    // Any gap between crossing edges would push their components out of line with each other.
+    edgesep: 0,
   });
   for (const name of names) graph.setNode(key(name), { width: NODE_WIDTH, height: NODE_HEIGHT });
   for (const edge of edges) graph.setEdge(key(edge.from), key(edge.to), {});

@@ -90,7 +90,7 @@ export function Findings({ warnings, notes = [] }: FindingsProps) {
 export function PlacementTable({ placement }: { placement: Plan["placement"] }) {
   const t = useT();
   return (
-    <Table label={t("placement")}>
+    <Table stacked label={t("placement")}>
       <thead>
         <tr>
           <Th>{t("component")}</Th>
@@ -111,7 +111,9 @@ export function PlacementTable({ placement }: { placement: Plan["placement"] }) 
               ))}
             </Td>
             <Td className="h-auto w-full min-w-56 space-y-1 text-[13px] text-muted">
-              <p>{reason}</p>
+              <p>
+                <InlineCode text={reason} />
+              </p>
               {scores.length > 1 &&
                 scores.map((score) => (
                   <p key={score.provider_id}>
@@ -128,7 +130,7 @@ export function PlacementTable({ placement }: { placement: Plan["placement"] }) 
                     {t("rejected")}
                   </Badge>
                   <span className="mr-2 text-fg">{rejection.provider_id}</span>
-                  {rejection.reason}
+                  <InlineCode text={rejection.reason} />
                 </p>
               ))}
             </Td>
@@ -142,7 +144,7 @@ export function PlacementTable({ placement }: { placement: Plan["placement"] }) 
 function OperationTable({ operations }: { operations: Plan["operations"] }) {
   const t = useT();
   return (
-    <Table label={t("operations")}>
+    <Table stacked label={t("operations")}>
       <thead>
         <tr>
           <Th>{t("operation")}</Th>

@@ -69,10 +69,18 @@ function TabBar({ name }: { name: string }) {
   const bar = useRef<HTMLElement>(null);
   const { pathname } = useLocation();
   useEffect(() => {
-    if (pathname) bar.current?.querySelector("[aria-current]")?.scrollIntoView({ block: "nearest", inline: "center" });
+    const element = bar.current;
+    if (!element || !pathname) return;
+    // The observer also reports the initial size. Only the bar scrolls, so that a resize never moves the page.
+    const observer = new ResizeObserver(() => {
+      const tab = element.querySelector<HTMLElement>("[aria-current]");
+      if (tab) element.scrollLeft = tab.offsetLeft + (tab.offsetWidth - element.clientWidth) / 2;
+    });
+    observer.observe(element);
+    return () => observer.disconnect();
   }, [pathname]);
   return (
-    <NavTabs ref={bar} label={t("sections")} className="-mt-2">
+    <NavTabs ref={bar} label={t("sections")} className="relative -mt-2">
       <NavTab end to={`/apps/${name}`}>
         {t("tab.overview")}
       </NavTab>

@@ -10,7 +10,6 @@ import { isActive, isChanging } from "./lifecycle";
 import { useT } from "./locales";
 import type { App } from "./queries";
 import { ScaleDialog } from "./ScaleDialog";
-import { PINNED_ACTIONS } from "./styles";
 
 type Component = Schemas["ComponentView"];
 
@@ -34,7 +33,7 @@ export function ComponentTable({ app, selected, onShowAll }: ComponentTableProps
   return (
     <Card>
       <CardHeader title={t("overview.components")} actions={showAll} />
-      <Table className={PINNED_ACTIONS} label={t("overview.components")}>
+      <Table stacked label={t("overview.components")}>
         <thead>
           <tr>
             <Th>{t("component")}</Th>
@@ -100,7 +99,7 @@ function ComponentRow({
           : `${instances.filter(({ state }) => state === "running").length} / ${component.replicas}`}
       </Td>
       <Td className="text-muted">{`${formatCores(resources.cpu_millis / 1000)} · ${formatBytes(resources.memory_bytes)}`}</Td>
-      <Td>
+      <Td className={addresses.length === 0 ? "max-sm:hidden" : undefined}>
         <div className="flex flex-col">
           {addresses.map((url) => (
             <ExternalLink key={url} href={url} />
@@ -108,7 +107,7 @@ function ComponentRow({
           {addresses.length === 0 && <span className="text-muted">—</span>}
         </div>
       </Td>
-      <Td>
+      <Td data-actions>
         <div className="flex justify-end">
           <IconButton asChild size="sm" label={t("overview.logsOf", { name })}>
             <Link to={`/apps/${app.name}/logs?component=${name}`}>

@@ -21,7 +21,6 @@ import { formatDateTime } from "@/lib/format";
 import { DomainDialog } from "./DomainDialog";
 import { useT } from "./locales";
 import { refreshApp, useApp } from "./queries";
-import { PINNED_ACTIONS } from "./styles";
 
 const STATE_TONES = { ready: "success", waiting: "info", failed: "danger" } as const;
 
@@ -58,7 +57,7 @@ export default function DomainsTab() {
           domains.length === 0 ? (
             <EmptyState icon={Globe} title={t("domains.empty")} description={t("domains.emptyHint")} />
           ) : (
-            <Table className={PINNED_ACTIONS} label={t("domains.title")}>
+            <Table stacked label={t("domains.title")}>
               <thead>
                 <tr>
                   <Th>{t("domains.host")}</Th>
@@ -107,7 +106,7 @@ function DomainRow({ domain, onRemove }: { domain: Schemas["DomainView"]; onRemo
           ? t("domains.redirects", { host: domain.redirect_to })
           : `${domain.component}:${domain.port}`}
       </Td>
-      <Td className="whitespace-nowrap">
+      <Td className="whitespace-nowrap max-sm:order-last max-sm:basis-full">
         {t(`domains.kind.${domain.certificate}`)}
         {domain.not_after && (
           <p className="text-xs text-muted">{t("domains.expires", { time: formatDateTime(domain.not_after) })}</p>
@@ -121,7 +120,7 @@ function DomainRow({ domain, onRemove }: { domain: Schemas["DomainView"]; onRemo
           </p>
         )}
       </Td>
-      <Td className="text-right">
+      <Td data-actions className="text-right">
         <IconButton size="sm" label={t("domains.removeOf", { name: domain.host })} onClick={onRemove}>
           <Trash2 />
         </IconButton>

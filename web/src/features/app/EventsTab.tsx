@@ -92,7 +92,7 @@ export default function EventsTab() {
 function EventTable({ events }: { events: readonly Schemas["AppEvent"][] }) {
   const t = useT();
   return (
-    <Table label={t("events.title")}>
+    <Table stacked label={t("events.title")}>
       <thead>
         <tr>
           <Th>{t("events.time")}</Th>
@@ -105,7 +105,7 @@ function EventTable({ events }: { events: readonly Schemas["AppEvent"][] }) {
       <tbody>
         {events.map((event) => (
           <tr key={event.id}>
-            <Td className="text-muted">
+            <Td className="text-muted max-sm:text-xs">
               <RelativeTime time={event.time} />
             </Td>
             <Td>
@@ -113,10 +113,12 @@ function EventTable({ events }: { events: readonly Schemas["AppEvent"][] }) {
                 {event.kind}
               </Badge>
             </Td>
-            <Td className="min-w-72 wrap-anywhere">
+            <Td className="min-w-72 wrap-anywhere max-sm:order-last max-sm:basis-full">
               <InlineCode text={event.message} />
             </Td>
-            <Td className="whitespace-nowrap">{event.component || <span className="text-muted">—</span>}</Td>
+            <Td className={event.component ? "whitespace-nowrap" : "text-muted max-sm:hidden"}>
+              {event.component || "—"}
+            </Td>
             <Td className="whitespace-nowrap text-muted">{event.actor}</Td>
           </tr>
         ))}

@@ -1,4 +1,5 @@
 import { Workflow } from "lucide-react";
+import { Fragment } from "react";
 import { Link } from "react-router";
 import {
   Alert,
@@ -11,7 +12,7 @@ import {
   Page,
   RelativeTime,
 } from "@/components";
-import { ComponentGraph } from "@/components/graph";
+import { ComponentGraph, formatStackName } from "@/components/graph";
 import { formatCommit } from "@/lib/format";
 import { useQueryParam } from "@/lib/hooks";
 import { ComponentTable } from "./ComponentTable";
@@ -29,7 +30,7 @@ export default function OverviewTab() {
   const nodes = app.components.map((component) => ({
     name: component.name,
     kind: component.kind,
-    detail: component.framework ?? component.language ?? undefined,
+    detail: formatStackName(component.framework ?? component.language),
     status: component.state,
     provider: listProviders(component).join(", ") || undefined,
   }));
@@ -73,6 +74,16 @@ export default function OverviewTab() {
   );
 }
 
+/** Show a URL that wraps after a slash rather than within a name. */
+function BreakableUrl({ url }: { url: string }) {
+  return url.split(/(?<=\/)(?!\/)/).map((part, index) => (
+    <Fragment key={index}>
+      {part}
+      <wbr />
+    </Fragment>
+  ));
+}
+
 function Details({ app }: { app: App }) {
   const t = useT();
   const link = (tab: string, text: string) => (
@@ -82,7 +93,7 @@ function Details({ app }: { app: App }) {
   );
   const items = [
     { label: t("overview.type"), value: t(`type.${app.type ?? "unknown"}`) },
-    { label: t("overview.repository"), value: app.git.url },
+    { label: t("overview.repository"), value: <BreakableUrl url={app.git.url} /> },
     ...(app.git.subdir ? [{ label: t("overview.directory"), value: app.git.subdir }] : []),
     { label: t("overview.branch"), value: app.git.ref || t("defaultBranch") },
     { label: t("overview.commit"), value: app.commit ? link("code", formatCommit(app.commit)) : "—" },

@@ -6,7 +6,6 @@ import { Badge, Button, Card, CardHeader, EmptyState, IconButton, QueryState, Ta
 import { isChanging } from "./lifecycle";
 import { useT } from "./locales";
 import { useApp } from "./queries";
-import { PINNED_ACTIONS } from "./styles";
 import { RemoveVariableDialog, VariableDialog } from "./VariableDialog";
 
 type Variable = Schemas["Variable"];
@@ -41,7 +40,7 @@ export default function VariablesTab() {
           variables.length === 0 ? (
             <EmptyState icon={Braces} title={t("variables.empty")} description={t("variables.emptyHint")} />
           ) : (
-            <Table className={PINNED_ACTIONS} label={t("variables.title")}>
+            <Table stacked label={t("variables.title")}>
               <thead>
                 <tr>
                   <Th>{t("name")}</Th>
@@ -55,7 +54,7 @@ export default function VariablesTab() {
                 {variables.map((variable) => (
                   <tr key={`${variable.component}/${variable.name}`}>
                     <Td className="font-mono text-xs font-medium">{variable.name}</Td>
-                    <Td>
+                    <Td className="max-sm:basis-full">
                       <Value variable={variable} />
                     </Td>
                     <Td className="whitespace-nowrap">
@@ -64,7 +63,7 @@ export default function VariablesTab() {
                     <Td>
                       <Badge tone={STATE_TONES[variable.state]}>{t(`variables.state.${variable.state}`)}</Badge>
                     </Td>
-                    <Td className="whitespace-nowrap text-right">
+                    <Td data-actions className="whitespace-nowrap text-right">
                       <IconButton
                         size="sm"
                         label={t("variables.editOf", { name: variable.name })}

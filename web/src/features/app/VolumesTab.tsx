@@ -18,7 +18,6 @@ import {
 import { formatBytes } from "@/lib/format";
 import { useT } from "./locales";
 import { refreshApp, useApp } from "./queries";
-import { PINNED_ACTIONS } from "./styles";
 
 type Volume = Schemas["VolumeView"];
 
@@ -41,7 +40,7 @@ export default function VolumesTab() {
           volumes.length === 0 ? (
             <EmptyState icon={HardDrive} title={t("volumes.empty")} description={t("volumes.emptyHint")} />
           ) : (
-            <Table className={PINNED_ACTIONS} label={t("volumes.title")}>
+            <Table stacked label={t("volumes.title")}>
               <thead>
                 <tr>
                   <Th>{t("name")}</Th>
@@ -62,7 +61,7 @@ export default function VolumesTab() {
                     <Td>
                       <Badge tone={STATE_TONES[volume.state]}>{t(`volumes.state.${volume.state}`)}</Badge>
                     </Td>
-                    <Td className="text-right">
+                    <Td data-actions className="text-right">
                       <IconButton
                         size="sm"
                         label={t("volumes.deleteOf", { name: volume.name })}

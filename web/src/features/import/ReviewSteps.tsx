@@ -13,7 +13,7 @@ import {
   SegmentedControl,
   toast,
 } from "@/components";
-import { ComponentGraph } from "@/components/graph";
+import { ComponentGraph, formatStackName } from "@/components/graph";
 import { formatCommit } from "@/lib/format";
 import { useQueryParam } from "@/lib/hooks";
 import { appQuery } from "../app/queries";
@@ -184,7 +184,7 @@ function PlanStep({ draft, onBack }: { draft: Draft; onBack: () => void }) {
   const nodes = draft.components.map(({ name, kind, image, framework, language }) => {
     const assignment = assignments?.find(({ component }) => component === name);
     const provider = assignment && [...new Set([assignment.provider_id, ...assignment.replica_providers])].join(", ");
-    return { name, kind, detail: image ?? framework ?? language ?? undefined, provider };
+    return { name, kind, detail: image ?? formatStackName(framework ?? language), provider };
   });
   return (
     <>

@@ -1,7 +1,7 @@
 import { Pencil, Trash2 } from "lucide-react";
 import { type ReactNode, useState } from "react";
 import { Badge, Button, Card, IconButton, toast } from "@/components";
-import { KindIcon, useKindLabel } from "@/components/graph";
+import { formatStackName, KindIcon, useKindLabel } from "@/components/graph";
 import { formatBytes, formatCores, formatPercent } from "@/lib/format";
 import { type ApplyChanges, type Component, type Draft, removeComponent } from "./changes";
 import { EditDialog } from "./EditDialog";
@@ -29,7 +29,7 @@ export function ComponentCard({ draft, component, apply, children, className }: 
       fields.map((field) => (field ? `${name}.${field}` : name)),
     );
   const port = ports.map((each) => `${each.port}/${each.protocol}`).join(", ");
-  const stack = [component.language, component.framework].filter(Boolean).join(" · ");
+  const stack = [component.language, component.framework].map(formatStackName).filter(Boolean).join(" · ");
   const command = FIELDS.command.read(component);
   const check = health?.type === "http" ? `GET ${health.path}` : health?.command.join(" ") || health?.type;
   const evidence = listEvidence(draft, name).filter((each) => !isOverride(each));

@@ -25,7 +25,7 @@ export function Dependencies({ draft, name, onConnect, onDisconnect }: Dependenc
     </Button>
   );
   return (
-    <div className="flex flex-col gap-1.5 border-t py-2 pr-2 pl-4 text-[13px]">
+    <div className="flex flex-col gap-1.5 border-t pt-2 pr-2 pb-3 pl-4 text-[13px]">
       <div className="flex items-center justify-between">
         <h3 className="text-muted">{t("dependsOn")}</h3>
         <DropdownMenu trigger={trigger}>

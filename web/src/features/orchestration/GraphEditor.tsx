@@ -2,7 +2,7 @@ import { useQuery } from "@tanstack/react-query";
 import { MousePointerClick } from "lucide-react";
 import { useState } from "react";
 import { Badge, Card, EmptyState, toast } from "@/components";
-import { ComponentGraph, type GraphEdge, type GraphNode } from "@/components/graph";
+import { ComponentGraph, formatStackName, type GraphEdge, type GraphNode } from "@/components/graph";
 import { useQueryParam } from "@/lib/hooks";
 import { AddDialog } from "./AddDialog";
 import { ComponentCard } from "./ComponentCard";
@@ -70,7 +70,7 @@ export function GraphEditor({ draft, apply, decorate }: GraphEditorProps) {
     return {
       name,
       kind,
-      detail: image ?? framework ?? language ?? undefined,
+      detail: image ?? formatStackName(framework ?? language),
       ...(decorate?.(name) ?? { badge: <Badge>{summary}</Badge> }),
       ...(isBlocked && { tone: "danger", badge: <Badge tone="danger">{t("needsAttention")}</Badge> }),
     };

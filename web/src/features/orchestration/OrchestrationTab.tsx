@@ -38,7 +38,7 @@ export default function OrchestrationTab() {
   return (
     <Page>
       <div className="flex flex-wrap items-center gap-2">
-        <p role="status" className="mr-auto text-muted">
+        <p role="status" className="mr-auto text-muted max-sm:w-full">
           {count > 0 ? <span className="font-medium text-fg">{t("pending", { count })}</span> : t("noPending")}
           {draft && ` · ${t("atCommit", { commit: formatCommit(draft.source.commit) })}`}
         </p>

@@ -78,7 +78,9 @@ function IssueRow({ issue }: { issue: Issue }) {
         <Icon className="mt-0.5 size-4 shrink-0 text-muted" />
         <div className="min-w-0 flex-1">
           <p className="truncate font-medium">{issue.name}</p>
-          <p className="line-clamp-2 text-xs text-muted wrap-anywhere">{issue.reason || t(`health.${issue.kind}`)}</p>
+          <p className="line-clamp-2 text-xs text-muted wrap-anywhere">
+            <InlineCode text={issue.reason || t(`health.${issue.kind}`)} />
+          </p>
         </div>
         <StatusBadge status={issue.status} />
       </Link>

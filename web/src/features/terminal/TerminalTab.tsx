@@ -81,7 +81,7 @@ export default function TerminalTab() {
           <Input
             aria-label={t("command")}
             aria-invalid={!command.length}
-            className="max-w-md flex-1 basis-32 font-mono"
+            className="flex-1 basis-32 font-mono"
             disabled={active}
             value={line}
             onChange={(event) => setLine(event.target.value)}

@@ -24,7 +24,7 @@ export const en = {
     link: "View resources",
     cpu_millis: "CPU",
     memory_bytes: "Memory",
-    storage_bytes: "Disk",
+    storage_bytes: "Storage",
     gpu_millis: "GPU",
     used: "{{used}} / {{total}}",
     reserved: "{{reserved}} reserved",

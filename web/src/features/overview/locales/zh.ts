@@ -24,7 +24,7 @@ export const zh: Translation<typeof en> = {
     link: "查看资源",
     cpu_millis: "CPU",
     memory_bytes: "内存",
-    storage_bytes: "磁盘",
+    storage_bytes: "存储",
     gpu_millis: "GPU",
     used: "{{used}} / {{total}}",
     reserved: "已预留 {{reserved}}",

@@ -1,6 +1,7 @@
 export const en = {
   title: "Resources",
-  subtitle: "The Docker engines, Kubernetes clusters and peers that run your applications. The CLI calls them providers.",
+  subtitle:
+    "The Docker engines, Kubernetes clusters and peers that run your applications. The CLI calls them providers.",
   add: "Add resource",
   edit: "Edit",
   refresh: "Refresh",

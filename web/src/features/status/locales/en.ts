@@ -9,7 +9,7 @@ export const en = {
   runningHint_one: "of {{total}} application",
   runningHint_other: "of {{total}} applications",
   warningHint: "Running with problems",
-  errorHint: "No healthy instance",
+  errorHint: "Without a healthy instance",
   instancesHint_one: "on {{count}} node",
   instancesHint_other: "on {{count}} nodes",
   autoRefresh: "Auto-refresh",
