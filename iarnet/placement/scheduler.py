@@ -127,8 +127,10 @@ def _assign_together(
         reason = "the node's own cluster is preferred"
     else:
         known = len(ranking.scores) + len(ranking.rejections)
-        together = f", with {len(demands) - 1} other component(s)" if len(demands) > 1 else ""
-        reason = f"best of {len(ranking.scores)} eligible provider(s) ({known} known){together}"
+        together = f", for all {len(demands)} components" if len(demands) > 1 else ""
+        eligible = len(ranking.scores)
+        choice = "the only eligible provider" if eligible == 1 else f"best of {eligible} eligible providers"
+        reason = f"{choice} ({known} known){together}"
     return tuple(ranking.to_assignment(demand.component, [chosen], reason) for demand in demands)
 
 
