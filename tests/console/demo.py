@@ -1,0 +1,148 @@
+"""Two nodes with realistic applications and traffic, for screenshots. See README.md in this directory."""
+
+import argparse
+import itertools
+import math
+import shutil
+import signal
+import sys
+import threading
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from http.server import ThreadingHTTPServer
+from pathlib import Path
+
+import httpx
+
+from tests.console.browser import run_setup
+from tests.contract.docker_engine import engine_url
+from tests.e2e.busybox import application, server, worker
+from tests.e2e.harness import HTTP, NodeProcess, run_node
+from tests.e2e.repository import example
+from tests.e2e.test_peer_commands import find_free_address
+from tests.integration.test_git import GitHandler, GitHttpServer
+
+MAIN_NODE, PEER_NODE = "lab-1", "lab-2"
+_LIFETIME_S = 3600
+_BUILD_TIMEOUT_S = 900
+_BROKEN_SCRIPT = """echo "billing 2.4.1: loading the configuration"
+echo "connected to the ledger"
+printf '\\033[31mfatal\\033[0m: PAYMENT_GATEWAY_URL is not set\\n' >&2
+exit 3
+"""
+
+
+class NamedNode(NodeProcess):
+    """A node that has the name of its directory."""
+
+    def __init__(self, directory: Path, docker_url: str, extra: dict[str, str]) -> None:
+        super().__init__(directory, docker_url, name=directory.name, extra=extra)
+
+
+@contextmanager
+def serve_repositories(root: Path) -> Iterator[str]:
+    """Serve the repositories below `root` on loopback and yield the base URL, so that no page shows a local path."""
+    handler = type("Handler", (GitHandler,), {"git_server": GitHttpServer(root)})
+    with ThreadingHTTPServer(("127.0.0.1", 0), handler) as http_server:
+        threading.Thread(target=http_server.serve_forever, daemon=True).start()
+        yield f"http://localhost:{http_server.server_address[1]}"
+        http_server.shutdown()
+
+
+@contextmanager
+def run_demo_node(directory: Path) -> Iterator[NodeProcess]:
+    """Run a node that accepts peers and domains on free loopback ports."""
+    settings = {key: find_free_address() for key in ("IARNET_PEER_LISTEN_ADDR", "IARNET_NETWORK__JOIN_LISTEN_ADDR")}
+    settings |= {f"IARNET_GATEWAY__{key}_PORT": find_free_address().split(":")[1] for key in ("HTTP", "HTTPS")}
+    settings |= {"IARNET_GIT__ALLOW_HTTP": "true", "IARNET_GIT__ALLOW_PRIVATE_HOSTS": "true"}
+    with run_node(directory, engine_url(), kind=NamedNode, **settings) as node:
+        yield node
+
+
+def run_command(node: NodeProcess, *words: str) -> None:
+    """Run a CLI command that must succeed, and print it as progress."""
+    print("iarnet", *words[:3], flush=True)
+    node.ok(*words, timeout_s=_BUILD_TIMEOUT_S)
+
+
+def deploy_shop(node: NodeProcess, repositories: Path, base_url: str) -> None:
+    """Deploy two revisions of the example shop, with variables and domains, and leave an import unfinished."""
+    shop = example("shop", repositories)
+    run_command(node, "deploy", f"{base_url}/shop")
+    run_command(node, "apps", "edit", "shop", "--description", "Storefront, order API and fulfillment worker")
+    shop.replace("api/main.py", 'title="Shop"', 'title="Shop", version="1.1.0"').commit("api: report the version")
+    changes = ("--set", "web.replicas=2", "--set", "api.env.LOG_LEVEL=info", "--set", "web.env.CURRENCY=EUR")
+    run_command(node, "deploy", "shop", *changes)
+    run_command(node, "domains", "add", "shop.acme.internal", "shop", "web")
+    run_command(node, "domains", "add", "api.acme.internal", "shop", "api")
+    run_command(node, "import", f"{base_url}/shop", "--name", "shop-staging")
+
+
+def deploy_small_applications(node: NodeProcess, repositories: Path, base_url: str) -> None:
+    """Deploy a running, a stopped and a failed application."""
+    application(repositories / "handbook", server())
+    application(repositories / "newsletter", worker("sender"))
+    broken = server("api", "sh /api.sh", needs="[ledger]", publish="false")
+    image = next(line for line in broken[1].splitlines() if "image:" in line).strip()
+    application(
+        repositories / "billing",
+        worker("ledger"),
+        (broken[0], broken[1].replace(image, "build: .")),
+        server("web", needs="[api]"),
+        **{"Dockerfile": f"FROM {image.removeprefix('image: ')}\nCOPY api.sh /\n", "api.sh": _BROKEN_SCRIPT},
+    )
+    for name, description in (("handbook", "The team's handbook"), ("newsletter", "Sends the weekly digest")):
+        run_command(node, "deploy", f"{base_url}/{name}")
+        run_command(node, "apps", "edit", name, "--description", description)
+    run_command(node, "env", "set", "handbook", "SEARCH_API_KEY=example-value", "--secret")
+    run_command(node, "stop", "newsletter")
+    assert node.cli("deploy", f"{base_url}/billing").code != 0
+    run_command(node, "apps", "edit", "billing", "--description", "Invoices and payment reminders")
+
+
+def add_peer(node: NodeProcess, peer: NodeProcess, repositories: Path, base_url: str) -> None:
+    """Create a network of both nodes, and deploy an application on the peer."""
+    run_command(node, "network", "init")
+    peer.ok("network", "join", node.api("POST", "/api/v1/network/tokens", {}).raise_for_status().json()["token"])
+    application(repositories / "reports", worker("renderer", placement=f"{{provider: {peer.name}}}"))
+    run_command(node, "deploy", f"{base_url}/reports")
+    run_command(node, "apps", "edit", "reports", "--description", "Renders the nightly sales reports")
+
+
+def send_traffic(address: str, stopped: threading.Event) -> None:
+    """Send a few requests per second to the shop, at a varying rate, until `stopped` is set."""
+    for path in itertools.cycle(("/", "/api/products", "/api/orders", "/status")):
+        with suppress(httpx.HTTPError):
+            HTTP.get(address + path)
+        if stopped.wait(0.6 + 0.3 * math.sin(time.monotonic() / 40)):
+            return
+
+
+def main() -> None:
+    """Run the nodes until Ctrl-C or SIGTERM, for at most an hour, and then remove everything."""
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("directory", type=Path, help="a new directory for the nodes and repositories")
+    directory = parser.parse_args().directory.resolve()
+    repositories = directory / "git" / "acme"
+    directory.mkdir()
+    repositories.mkdir(parents=True)
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(0))
+    run_setup("build")
+    stopped = threading.Event()
+    try:
+        with serve_repositories(repositories.parent) as host, run_demo_node(directory / MAIN_NODE) as node:
+            deploy_shop(node, repositories, f"{host}/acme")
+            threading.Thread(target=send_traffic, args=(node.address("shop", "web"), stopped), daemon=True).start()
+            deploy_small_applications(node, repositories, f"{host}/acme")
+            with run_demo_node(directory / PEER_NODE) as peer:
+                add_peer(node, peer, repositories, f"{host}/acme")
+                print(f"Ready: {node.url}/ui/#token={node.token}", flush=True)
+                stopped.wait(_LIFETIME_S)
+    finally:
+        stopped.set()
+        shutil.rmtree(directory, ignore_errors=True)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,197 @@
+"""Screenshots of every page of the console, taken from the nodes of `demo.py`. See README.md in this directory."""
+
+import argparse
+import base64
+import re
+from collections.abc import Callable
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Literal
+
+from playwright.sync_api import Browser, Page, ViewportSize, expect
+
+from tests.console.browser import DESKTOP, LOCALES, PHONE, ROOT, launch_chromium
+from tests.console.demo import MAIN_NODE, PEER_NODE
+from tests.e2e.harness import NodeProcess
+
+# Each appearance is a theme and a window size.
+APPEARANCES: dict[str, tuple[Literal["light", "dark"], ViewportSize]] = {
+    "light": ("light", {"width": DESKTOP, "height": 900}),
+    "dark": ("dark", {"width": DESKTOP, "height": 900}),
+    "phone": ("light", {"width": PHONE, "height": 844}),
+}
+# The views in docs/images, each with its language and appearance.
+DOCUMENTED = {
+    "app": ("en", "dark"),
+    "overview": ("en", "light"),
+    "apps": ("zh", "light"),
+    "deployment": ("en", "light"),
+    "deployment-failed": ("en", "light"),
+    "import-components": ("en", "light"),
+    "orchestration": ("en", "dark"),
+    "code": ("en", "dark"),
+    "metrics": ("en", "dark"),
+    "resources": ("en", "light"),
+    "network": ("en", "light"),
+}
+# Navigating within the page is several times faster than loading it again.
+_NAVIGATE = """(path) => {
+  history.pushState(null, "", `/ui/${path}`);
+  dispatchEvent(new PopStateEvent("popstate"));
+  scrollTo(0, 0);
+}"""
+_NEXT_FRAMES = "async () => { for (let i = 0; i < 4; i++) await new Promise(requestAnimationFrame); }"
+_NOT_FOUND = re.compile("^(Page not found|页面不存在)$")
+_WEBP_QUALITY = 88
+
+
+@dataclass(frozen=True)
+class View:
+    """A path below `/ui/`, a selector that shows that its content has loaded, and what to do before the screenshot."""
+
+    path: str
+    ready: str = "h1"
+    prepare: Callable[[Page], object] | None = None
+
+
+def press(*labels: str) -> Callable[[Page], None]:
+    """Return a step that selects buttons or menu items in turn. Each label is `ENGLISH|CHINESE`."""
+
+    def run(page: Page) -> None:
+        for label in labels:
+            name = re.compile(f"^({label})")
+            page.get_by_role("button", name=name).or_(page.get_by_role("menuitem", name=name)).first.click()
+
+    return run
+
+
+def open_shell(page: Page) -> None:
+    """Connect the terminal and run a command in it."""
+    press("Connect|连接")(page)
+    expect(page.locator(".xterm-rows")).to_contain_text(re.compile(r"[$#]"))
+    page.keyboard.type("ls -l; id\n")
+    expect(page.locator(".xterm-rows")).to_contain_text("uid=")
+
+
+_GRAPH = "[data-component=api]"
+_MORE = "More actions|更多操作"
+VIEWS = {
+    "overview": View("", "canvas"),
+    "palette": View("", "canvas", lambda page: page.keyboard.press("Control+k")),
+    "apps": View("apps"),
+    "import": View("import"),
+    "import-components": View("import?app=shop-staging", "[role=group][aria-label=api]"),
+    "import-graph": View("import?app=shop-staging&view=graph", _GRAPH),
+    "import-plan": View("import?app=shop-staging&step=plan", "table"),
+    "app": View("apps/shop", _GRAPH),
+    "app-failed": View("apps/billing", _GRAPH),
+    "app-scale": View("apps/shop/volumes", prepare=press(_MORE, "Scale|扩缩容")),
+    "app-delete": View("apps/shop/events", prepare=press(_MORE, "Delete|删除")),
+    "deployments": View("apps/shop/deployments", "table"),
+    "deployment": View("apps/shop/deployments/shop.1", "details"),
+    "deployment-failed": View("apps/billing/deployments/billing.1", "details"),
+    "deployment-retry": View("apps/billing/deployments/billing.1", "details", press("Retry with|修改后重试")),
+    "logs": View("apps/shop/logs", "[role=log]"),
+    "metrics": View("apps/shop/metrics?range=15m", "canvas"),
+    "events": View("apps/shop/events", "table"),
+    "variables": View("apps/shop/variables", "table"),
+    "variable-add": View("apps/handbook/variables", "table", press("Add variable|添加变量")),
+    "domains": View("apps/shop/domains", "table"),
+    "domain-add": View("apps/handbook/domains", prepare=press("Add domain|添加域名")),
+    "volumes": View("apps/shop/volumes", "table"),
+    "revisions": View("apps/shop/revisions"),
+    "rollback": View("apps/shop/revisions?revision=1", prepare=press("Roll back|回滚")),
+    "orchestration": View("apps/shop/orchestration?component=api", _GRAPH),
+    "orchestration-edit": View("apps/shop/orchestration?component=api", _GRAPH, press("Edit|编辑")),
+    "code": View("apps/shop/code?path=api/main.py", ".view-line span[class^=mtk]:not(.mtk1, [class*=bracket])"),
+    "terminal": View("apps/shop/terminal?component=api", prepare=open_shell),
+    "resources": View("resources", "table"),
+    "resource": View("resources?resource=local-docker", "[role=dialog]"),
+    "resource-add": View("resources?dialog=add", "[role=dialog]"),
+    "network": View("network", "figure button"),
+    "network-peer": View("network", "figure button", press(PEER_NODE)),
+    "network-token": View("network", "figure button", press("Create join token|创建加入令牌")),
+    "status": View("status", "figure button"),
+}
+
+
+def open_console(browser: Browser, node: NodeProcess, language: str) -> Page:
+    """Open a signed-in page in a new profile."""
+    page = browser.new_page(locale=LOCALES[language], reduced_motion="reduce")
+    page.goto(f"{node.url}/ui/import#token={node.token}")
+    page.locator("h1").wait_for()
+    return page
+
+
+def set_appearance(page: Page, appearance: str) -> None:
+    """Switch the theme and the window size, and let graphs and charts redraw."""
+    theme, size = APPEARANCES[appearance]
+    page.emulate_media(color_scheme=theme)
+    page.set_viewport_size(size)
+    page.evaluate(_NEXT_FRAMES)
+
+
+def show_view(page: Page, view: View) -> None:
+    """Open a view and wait until nothing in it is loading."""
+    # An empty page in between closes dialogs, and keeps the previous view from being taken for this one.
+    page.evaluate(_NAVIGATE, "empty")
+    page.get_by_text(_NOT_FOUND).first.wait_for()
+    page.keyboard.press("Escape")
+    page.evaluate(_NAVIGATE, view.path)
+    expect(page.get_by_text(_NOT_FOUND)).to_have_count(0)
+    page.locator(view.ready).first.wait_for()
+    expect(page.locator("[data-loading]")).to_have_count(0)
+    if view.prepare:
+        view.prepare(page)
+        expect(page.locator("[data-loading]")).to_have_count(0)
+
+
+def save_for_review(page: Page, file: Path) -> None:
+    """Save the whole page, or only the window if a dialog is open, and report horizontal overflow."""
+    page.screenshot(path=file, full_page=not page.locator("[role=dialog]").count())
+    if page.evaluate("document.documentElement.scrollWidth > innerWidth"):
+        print(f"{file.stem} is wider than the window")
+
+
+def save_webp(page: Page, file: Path) -> None:
+    """Save the viewport as WebP, which Chromium can encode but Playwright's `screenshot` does not offer."""
+    options = {"format": "webp", "quality": _WEBP_QUALITY}
+    image = page.context.new_cdp_session(page).send("Page.captureScreenshot", options)
+    file.write_bytes(base64.b64decode(image["data"]))
+
+
+def main() -> None:
+    """Replace the console's images in docs/images, or save whole pages for review."""
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("directory", type=Path, help="the directory of a running demo")
+    parser.add_argument("--review", type=Path, metavar="OUTPUT", help="save every view here instead, as PNG")
+    parser.add_argument("--views", nargs="+", choices=VIEWS, default=list(VIEWS), metavar="VIEW")
+    parser.add_argument("--languages", nargs="+", choices=LOCALES, default=list(LOCALES))
+    parser.add_argument("--appearances", nargs="+", choices=APPEARANCES, default=list(APPEARANCES))
+    arguments = parser.parse_args()
+    node = NodeProcess(arguments.directory / MAIN_NODE, docker_url="")
+    if arguments.review:
+        arguments.review.mkdir(parents=True, exist_ok=True)
+    with launch_chromium() as browser:
+        for language in arguments.languages:
+            page = open_console(browser, node, language)
+            for name in arguments.views:
+                wanted = [
+                    each
+                    for each in arguments.appearances
+                    if arguments.review or DOCUMENTED.get(name) == (language, each)
+                ]
+                for index, appearance in enumerate(wanted):
+                    set_appearance(page, appearance)
+                    if index == 0:
+                        show_view(page, VIEWS[name])
+                        page.evaluate(_NEXT_FRAMES)
+                    if arguments.review:
+                        save_for_review(page, arguments.review / f"{name}-{appearance}-{language}.png")
+                    else:
+                        save_webp(page, ROOT / "docs" / "images" / f"console-{name}.webp")
+            page.close()
+
+
+if __name__ == "__main__":
+    main()
