@@ -12,7 +12,7 @@ from playwright.sync_api import Browser, Page, ViewportSize, expect
 
 from tests.console.browser import DESKTOP, LOCALES, PHONE, ROOT, launch_chromium
 from tests.console.demo import MAIN_NODE, PEER_NODE
-from tests.e2e.harness import NodeProcess
+from tests.e2e.harness import NodeProcess, until
 
 # Each appearance is a theme and a window size.
 APPEARANCES: dict[str, tuple[Literal["light", "dark"], ViewportSize]] = {
@@ -47,7 +47,7 @@ _WEBP_QUALITY = 88
 
 @dataclass(frozen=True)
 class View:
-    """A path below `/ui/`, a selector that shows that its content has loaded, and what to do before the screenshot."""
+    """A path below `/ui/`, a selector of its loaded content, and what to do before the screenshot."""
 
     path: str
     ready: str = "h1"
@@ -71,6 +71,18 @@ def open_shell(page: Page) -> None:
     expect(page.locator(".xterm-rows")).to_contain_text(re.compile(r"[$#]"))
     page.keyboard.type("ls -l; id\n")
     expect(page.locator(".xterm-rows")).to_contain_text("uid=")
+
+
+def scroll_editor(page: Page) -> None:
+    """Scroll until the visible lines are highlighted. Otherwise that waits for idle time, which may not come."""
+    page.locator(".monaco-editor").first.hover()
+
+    def is_highlighted() -> bool:
+        page.mouse.wheel(0, 100)
+        page.evaluate(_NEXT_FRAMES)
+        return page.locator(".view-line span[class^=mtk]:not(.mtk1)", has_text="return").count() > 1
+
+    until(is_highlighted, "the code is highlighted")
 
 
 _GRAPH = "[data-component=api]"
@@ -103,7 +115,7 @@ VIEWS = {
     "rollback": View("apps/shop/revisions?revision=1", prepare=press("Roll back|回滚")),
     "orchestration": View("apps/shop/orchestration?component=api", _GRAPH),
     "orchestration-edit": View("apps/shop/orchestration?component=api", _GRAPH, press("Edit|编辑")),
-    "code": View("apps/shop/code?path=api/main.py", ".view-line span[class^=mtk]:not(.mtk1, [class*=bracket])"),
+    "code": View("apps/shop/code?path=api/main.py", ".view-line", scroll_editor),
     "terminal": View("apps/shop/terminal?component=api", prepare=open_shell),
     "resources": View("resources", "table"),
     "resource": View("resources?resource=local-docker", "[role=dialog]"),
@@ -144,6 +156,7 @@ def show_view(page: Page, view: View) -> None:
     if view.prepare:
         view.prepare(page)
         expect(page.locator("[data-loading]")).to_have_count(0)
+    page.mouse.move(0, 0)
 
 
 def save_for_review(page: Page, file: Path) -> None:

@@ -121,7 +121,11 @@ function Flow({ layout, area, ...props }: ComponentGraphProps & { layout: GraphL
         )}
       >
         <Background gap={20} color="var(--color-line-strong)" />
-        <Panel position="bottom-left" className="m-2! flex rounded-md border bg-surface">
+        {/* A vertical graph fills the height, and its first rank is usually the narrowest. */}
+        <Panel
+          position={layout.vertical ? "top-right" : "bottom-left"}
+          className={cn("m-2! flex rounded-md border bg-surface", layout.vertical && "flex-col")}
+        >
           <IconButton size="sm" label={t("zoomOut")} onClick={() => flow.zoomOut()}>
             <Minus />
           </IconButton>

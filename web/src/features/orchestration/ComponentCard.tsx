@@ -86,7 +86,7 @@ export function ComponentCard({ draft, component, apply, children, className }: 
         )}
         <Fact label={t("fact.resources")} evidence={find("cpu", "memory", "replicas", "resources")}>
           {component.replicas !== 1 && `${component.replicas} × `}
-          {formatCores(resources.cpu_millis / 1000)}, {formatBytes(resources.memory_bytes)}
+          {formatCores(resources.cpu_millis / 1000)} · {formatBytes(resources.memory_bytes)}
         </Fact>
         {component.volumes.map(({ path }) => (
           <Fact key={path} label={t("fact.volume")} evidence={find("volumes")} mono>
