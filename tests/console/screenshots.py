@@ -31,8 +31,7 @@ DOCUMENTED = {
     "orchestration": ("en", "dark"),
     "code": ("en", "dark"),
     "metrics": ("en", "dark"),
-    "resources": ("en", "light"),
-    "network": ("en", "light"),
+    "status": ("en", "light"),
 }
 # Navigating within the page is several times faster than loading it again.
 _NAVIGATE = """(path) => {
