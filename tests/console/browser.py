@@ -41,8 +41,11 @@ def run_setup(command: str) -> None:
 
 
 @contextmanager
-def launch_chromium() -> Iterator[Browser]:
-    """Run the system's Chromium. Playwright occupies this thread's event loop until the block ends."""
+def launch_chromium(*, hide_network_changes: bool = True) -> Iterator[Browser]:
+    """Run the system's Chromium. Playwright occupies this thread's event loop until the block ends.
+
+    With `hide_network_changes`, containers that start on this machine do not make its requests fail.
+    """
     program = shutil.which("chromium") or shutil.which("chromium-browser") or shutil.which("google-chrome")
     if not program:
         skip_missing("Chromium")
@@ -50,7 +53,7 @@ def launch_chromium() -> Iterator[Browser]:
     with sync_playwright() as playwright:
         # Chromium refuses to use its sandbox as root.
         browser = playwright.chromium.launch(
-            executable_path=Path(__file__).with_name("chromium_launcher.py"),
+            executable_path=Path(__file__).with_name("chromium_launcher.py") if hide_network_changes else program,
             env={**os.environ, "IARNET_TEST_CHROMIUM": program},
             chromium_sandbox=os.geteuid() != 0,
             args=["--disable-gpu", "--disable-quic"],

@@ -1,5 +1,6 @@
 import type { ComponentType } from "react";
 import type { RouteObject } from "react-router";
+import { loadModule } from "@/lib/retry";
 
 /** The pages below `/ui/`. Each is the default export of a module that loads on demand. */
 export const pages: RouteObject[] = [
@@ -31,5 +32,5 @@ export const pages: RouteObject[] = [
 ];
 
 function page(load: () => Promise<{ default: ComponentType }>) {
-  return async () => ({ Component: (await load()).default });
+  return async () => ({ Component: (await loadModule(load)).default });
 }

@@ -1,22 +1,33 @@
 import createClient from "openapi-fetch";
-import { ApiError, CONNECTION_FAILED, readError } from "./errors";
+import { retry } from "@/lib/retry";
+import { ApiError, CONNECTION_FAILED, REQUEST_INTERRUPTED, readError } from "./errors";
 import type { components, paths } from "./schema";
 import { token, tokenRejected } from "./token";
 
 /** The API's models by name: `Schemas["AppView"]`. */
 export type Schemas = components["schemas"];
 
+/** The routes that change nothing, and use POST only because they take a body. */
+const READ_ONLY_POSTS = /^\/api\/v1\/(connection-tests|refs|replay|apps\/[^/]+\/(draft|export|plan))$/;
+
 /**
  * Send a request with the token. A rejected token signs the user out.
+ *
+ * A read is retried after a network error. A change is not, because the node may have received it.
  *
  * @throws ApiError if the node does not respond or responds with an error.
  */
 export async function fetchWithToken(input: Request | string, init?: RequestInit): Promise<Response> {
   const request = new Request(input, init);
   if (!request.headers.has("Authorization")) request.headers.set("Authorization", `Bearer ${token.get()}`);
-  const response = await fetch(request).catch((error: unknown) => {
+  const isRead = request.method === "GET" || READ_ONLY_POSTS.test(new URL(request.url).pathname);
+  const response = await retry(
+    () => fetch(request.clone(), { signal: request.signal }),
+    () => isRead && !request.signal.aborted,
+  ).catch((error: unknown) => {
     if (request.signal.aborted) throw error;
-    throw new ApiError({ code: CONNECTION_FAILED, detail: "The node did not respond.", where: location.host });
+    const code = isRead ? CONNECTION_FAILED : REQUEST_INTERRUPTED;
+    throw new ApiError({ code, detail: "The node did not respond.", where: location.host });
   });
   if (response.ok) return response;
   const error = await readError(response);

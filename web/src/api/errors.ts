@@ -16,8 +16,11 @@ export class ApiError extends Error {
   }
 }
 
-/** Code of the error that is thrown when a request gets no response. */
+/** Code of the error that is thrown when a read gets no response. */
 export const CONNECTION_FAILED = "ConnectionFailed";
+
+/** Code of the error that is thrown when a change gets no response. The node may or may not have applied it. */
+export const REQUEST_INTERRUPTED = "RequestInterrupted";
 
 /** Convert a thrown value, a problem document or a stored failure (`code`, `message`, …) to problem details. */
 export function toProblem(error: unknown): ProblemDetails {

@@ -16,3 +16,6 @@ export const nodeQuery = queryOptions({
   queryFn: () => unwrap(api.GET("/api/v1/node")),
   staleTime: Number.POSITIVE_INFINITY,
 });
+
+/** How often to read a running deployment without a notice. The node sends none while its workers are too busy. */
+export const PROGRESS_FALLBACK_MS = 3000;

@@ -1,6 +1,6 @@
 import { CircleAlert, CircleCheck, Info, TriangleAlert } from "lucide-react";
 import type { ReactNode } from "react";
-import { CONNECTION_FAILED, toProblem } from "@/api/errors";
+import { CONNECTION_FAILED, REQUEST_INTERRUPTED, toProblem } from "@/api/errors";
 import { cn } from "@/lib/cn";
 import { useT } from "./locales";
 
@@ -10,6 +10,12 @@ const TONES = {
   warning: { Icon: TriangleAlert, classes: "border-warning/25 bg-warning-soft text-warning" },
   danger: { Icon: CircleAlert, classes: "border-danger/25 bg-danger-soft text-danger" },
 };
+
+/** The translated messages of the errors that the console itself throws, by code. */
+const OWN_MESSAGES = new Map([
+  [CONNECTION_FAILED, { title: "connectionFailed", hint: "connectionHint" } as const],
+  [REQUEST_INTERRUPTED, { title: "interrupted", hint: "interruptedHint" } as const],
+]);
 
 interface AlertProps {
   tone?: keyof typeof TONES;
@@ -48,13 +54,13 @@ interface ProblemProps {
 export function Problem({ error, action, className }: ProblemProps) {
   const t = useT();
   const problem = toProblem(error);
-  const offline = problem.code === CONNECTION_FAILED;
-  const hint = offline ? t("connectionHint") : problem.hint;
+  const own = OWN_MESSAGES.get(problem.code);
+  const hint = own ? t(own.hint) : problem.hint;
   const places = new Set([problem.component, problem.where].filter(Boolean));
   return (
     <Alert
       tone="danger"
-      title={offline ? t("connectionFailed") : <InlineCode text={problem.detail} />}
+      title={own ? t(own.title) : <InlineCode text={problem.detail} />}
       action={action}
       className={className}
     >

@@ -4,16 +4,14 @@ import { Link, useRouteError } from "react-router";
 import { Button } from "@/components/Button";
 import { Problem } from "@/components/Problem";
 import { useDocumentTitle } from "@/lib/hooks";
+import { isLoadFailure } from "@/lib/retry";
 import { useT } from "./locales";
-
-/** The messages of Chromium, Firefox, Safari and Vite for a script or style sheet that could not be loaded. */
-const LOAD_FAILURE = /dynamically imported module|Importing a module script failed|Unable to preload/;
 
 /** Show why a page could not be loaded or rendered. */
 export function ErrorPage() {
   const t = useT();
   const error = useRouteError();
-  const kind = LOAD_FAILURE.test(String(error)) ? "loadFailed" : "crashed";
+  const kind = isLoadFailure(error) ? "loadFailed" : "crashed";
   return (
     <Notice icon={TriangleAlert} title={t(`${kind}.title`)} description={t(`${kind}.description`)}>
       {kind === "crashed" && <Problem error={error} className="w-full" />}

@@ -1,5 +1,6 @@
 import { lazy, Suspense } from "react";
 import { cn } from "@/lib/cn";
+import { loadModule } from "@/lib/retry";
 import { Skeleton } from "../States";
 import { useT } from "./locales";
 import type { ComponentGraphProps } from "./types";
@@ -8,7 +9,7 @@ export * from "./kinds";
 export * from "./stacks";
 export * from "./types";
 
-const GraphCanvas = lazy(() => import("./GraphCanvas"));
+const GraphCanvas = lazy(() => loadModule(() => import("./GraphCanvas")));
 
 /** Show components and their dependencies, laid out automatically. The graph library loads on demand. */
 export function ComponentGraph({ label, className, ...props }: ComponentGraphProps) {

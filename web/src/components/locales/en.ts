@@ -12,6 +12,8 @@ export const en = {
   typeToConfirm: "Type {{text}} to confirm",
   connectionFailed: "The node did not respond.",
   connectionHint: "Check that the node is running. The console reconnects automatically.",
+  interrupted: "The connection failed before the node confirmed this change.",
+  interruptedHint: "Check whether the change took effect. If it did not, try again.",
   status: {
     idle: "Idle",
     deploying: "Deploying",

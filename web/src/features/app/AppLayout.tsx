@@ -3,6 +3,7 @@ import { ChevronLeft } from "lucide-react";
 import { useEffect, useRef } from "react";
 import { Link, Outlet, useLocation, useMatch, useParams } from "react-router";
 import { toProblem } from "@/api/errors";
+import { PROGRESS_FALLBACK_MS } from "@/api/queries";
 import { ErrorState, LoadingState, NavTab, NavTabs, Page, PageHeader } from "@/components";
 import { AppHeader } from "./AppHeader";
 import { DeploymentBanner } from "./DeploymentBanner";
@@ -29,8 +30,8 @@ export default function AppLayout() {
   const { app: name = "" } = useParams();
   const query = useQuery({
     ...appQuery(name),
-    // The progress of a running deployment is in its workflow, so no stored change announces it.
-    refetchInterval: ({ state }) => (!state.error && state.data?.deployment?.status === "running" ? 1000 : false),
+    refetchInterval: ({ state }) =>
+      !state.error && state.data?.deployment?.status === "running" && PROGRESS_FALLBACK_MS,
   });
   const app = query.error && toProblem(query.error).status === 404 ? undefined : query.data;
   // A deployment can be shown before it has created its application, and after it has deleted it.

@@ -1,7 +1,7 @@
 import { useEffect, useRef, useState } from "react";
 import { api, type Schemas, unwrap } from "@/api/client";
-import { streamEvents } from "@/api/sse";
 import { startAction } from "../app/actions";
+import { followRun } from "../deployments/queries";
 import { type BulkAction, forEachLimited, resolveAction } from "./bulk";
 
 // A browser opens six connections to a host, and the page needs some of them.
@@ -42,19 +42,21 @@ export function useBulkRun(action: BulkAction, names: readonly string[]) {
     });
     await forEachLimited(started, CONCURRENCY, async ([app, accepted]) => {
       if (!signal.aborted)
-        report(app, await waitForEnd(accepted, signal).catch((error: unknown) => ({ status: "failed", error })));
+        report(
+          app,
+          await waitForEnd(app, accepted.run_id, signal).catch((error: unknown) => ({ status: "failed", error })),
+        );
     });
   }
 
   return { outcomes, run };
 }
 
-async function waitForEnd({ workflow_id, run_id }: Schemas["RunAccepted"], signal: AbortSignal): Promise<Outcome> {
-  const path = `/api/v1/runs/${workflow_id}/${run_id}/events`;
-  for await (const { event, data } of streamEvents<{ progress: Schemas["DeploymentProgress"] }>(path, { signal })) {
-    if (event !== "done") continue;
-    const { status, failure } = data.progress;
-    return status === "succeeded" || status === "cancelled" ? { status } : { status: "failed", error: failure };
-  }
-  return { status: "in-progress" };
+async function waitForEnd(app: string, runId: string, signal: AbortSignal): Promise<Outcome> {
+  let outcome: Outcome = { status: "in-progress" };
+  await followRun(app, runId, signal, ({ status, failure }) => {
+    if (status === "succeeded" || status === "cancelled") outcome = { status };
+    else if (status !== "running") outcome = { status: "failed", error: failure };
+  });
+  return outcome;
 }

@@ -1,5 +1,6 @@
 import { lazy } from "react";
 import { getLanguage } from "@/i18n";
+import { loadModule } from "@/lib/retry";
 
 /** The editor of one file. Monaco loads when it is first shown. */
 export const TextEditor = lazy(async () => ({ default: (await loadEditors()).TextEditor }));
@@ -9,6 +10,6 @@ export const DiffEditor = lazy(async () => ({ default: (await loadEditors()).Dif
 
 async function loadEditors() {
   // Monaco reads its translations once, while it loads.
-  if (getLanguage() === "zh") await import("monaco-editor/nls/lang/zh-cn");
-  return import("./MonacoEditors");
+  if (getLanguage() === "zh") await loadModule(() => import("monaco-editor/nls/lang/zh-cn"));
+  return loadModule(() => import("./MonacoEditors"));
 }

@@ -7,8 +7,6 @@ import { useQueryParam } from "@/lib/hooks";
 import { useT } from "./locales";
 import type { Deployment, Progress } from "./queries";
 
-const POLL_INTERVAL_MS = 1000;
-
 /** Show the output of a deployment's builds, starting with one that failed or is running. */
 export function BuildOutput({ deployment, progress }: { deployment: Deployment; progress: Progress }) {
   const t = useT();
@@ -22,7 +20,7 @@ export function BuildOutput({ deployment, progress }: { deployment: Deployment; 
   const component = build?.component ?? "";
   const running = build?.state === "running";
   const query = useQuery({
-    queryKey: ["build-log", deployment.run_id, component, build?.state],
+    queryKey: ["app", deployment.app, "build-log", deployment.run_id, component],
     queryFn: () =>
       unwrap(
         api.GET("/api/v1/deployments/{deployment_id}/builds/{component}", {
@@ -30,9 +28,6 @@ export function BuildOutput({ deployment, progress }: { deployment: Deployment; 
         }),
       ),
     enabled: !!build,
-    // Build output is not announced as a change.
-    refetchInterval: running && POLL_INTERVAL_MS,
-    placeholderData: (previous, before) => (before?.queryKey[2] === component ? previous : undefined),
   });
   const lines = useMemo(() => toLogLines(query.data?.lines ?? []), [query.data]);
   if (!build) return null;

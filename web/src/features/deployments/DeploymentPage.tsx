@@ -29,6 +29,7 @@ import {
   deploymentQuery,
   type Progress,
   planQuery,
+  progressQuery,
   recentDeploymentsQuery,
   useRunProgress,
 } from "./queries";
@@ -145,7 +146,7 @@ function DeploymentView({ deployment }: { deployment: Deployment }) {
 
 function useProgress(deployment: Deployment): Progress {
   const { app, id, revision, status, failure } = deployment;
-  const live = useRunProgress(app, status === "running" ? deployment.run_id : undefined).progress;
+  const live = useQuery(progressQuery(deployment)).data;
   if (status === "running" && live) return live;
   // A deployment that was interrupted and replaced has no stored progress.
   const timeline = { steps: [], operations: [], attempt: 0 };

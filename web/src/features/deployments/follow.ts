@@ -1,4 +1,4 @@
-import { useCallback, useEffect } from "react";
+import { useCallback } from "react";
 import { useNavigate } from "react-router";
 import type { Schemas } from "@/api/client";
 
@@ -18,7 +18,5 @@ export function getRunPath(run: ChangeRun): string {
 /** Return a function that opens the page of a started change: `useMutation({ onSuccess: useFollowRun() })`. */
 export function useFollowRun(): (run: ChangeRun) => void {
   const navigate = useNavigate();
-  // Loaded in advance, because Chromium aborts its requests when a deployment adds a network to the same machine.
-  useEffect(() => void import("./DeploymentPage").catch(() => undefined), []);
   return useCallback((run) => void navigate(getRunPath(run)), [navigate]);
 }

@@ -2,6 +2,7 @@ import { queryOptions, useQueryClient } from "@tanstack/react-query";
 import { useEffect, useState } from "react";
 import { api, type Schemas, unwrap } from "@/api/client";
 import { CONNECTION_FAILED, toProblem } from "@/api/errors";
+import { PROGRESS_FALLBACK_MS } from "@/api/queries";
 import { streamEvents } from "@/api/sse";
 
 export type Deployment = Schemas["Deployment"];
@@ -18,6 +19,17 @@ export function deploymentQuery(app: string, id: string) {
   });
 }
 
+/** The progress of a running deployment. It waits longer for a busy worker than the deployment's own route does. */
+export function progressQuery({ app, workflow_id, run_id, status }: Deployment) {
+  return queryOptions({
+    queryKey: ["app", app, "progress", run_id],
+    queryFn: () =>
+      unwrap(api.GET("/api/v1/runs/{workflow_id}/{run_id}", { params: { path: { workflow_id, run_id } } })),
+    enabled: status === "running",
+    refetchInterval: PROGRESS_FALLBACK_MS,
+  });
+}
+
 /** The plan of a deployment, once it has one. It changes only when the deployment plans again. */
 export function planQuery({ id, run_id, revision }: Deployment, attempt: number) {
   return queryOptions({
@@ -25,7 +37,6 @@ export function planQuery({ id, run_id, revision }: Deployment, attempt: number)
     queryFn: () =>
       unwrap(api.GET("/api/v1/deployments/{deployment_id}/plan", { params: { path: { deployment_id: id } } })),
     enabled: attempt > 0 || revision > 0,
-    retry: (failures, error) => failures < 3 && toProblem(error).code === CONNECTION_FAILED,
     staleTime: Number.POSITIVE_INFINITY,
   });
 }
@@ -39,12 +50,11 @@ export function recentDeploymentsQuery(app: string) {
   });
 }
 
-/** Follow the run of a change until it ends, also across a restart of the node. Without `runId`, do nothing. */
-export function useRunProgress(app: string, runId: string | undefined): { progress?: Progress; error?: unknown } {
+/** Follow the run of a change until it ends, also across a restart of the node. */
+export function useRunProgress(app: string, runId: string): { progress?: Progress; error?: unknown } {
   const client = useQueryClient();
   const [state, setState] = useState<ReturnType<typeof useRunProgress>>({});
   useEffect(() => {
-    if (!runId) return;
     const abort = new AbortController();
     followRun(app, runId, abort.signal, (progress) => setState({ progress })).then(
       () => client.invalidateQueries({ queryKey: ["app", app] }),
@@ -55,7 +65,13 @@ export function useRunProgress(app: string, runId: string | undefined): { progre
   return state;
 }
 
-async function followRun(app: string, runId: string, signal: AbortSignal, onProgress: (progress: Progress) => void) {
+/** Report a change's progress until it ends or `signal` aborts. A lost connection is opened again. */
+export async function followRun(
+  app: string,
+  runId: string,
+  signal: AbortSignal,
+  onProgress: (progress: Progress) => void,
+) {
   const path = `/api/v1/runs/change.${encodeURIComponent(app)}/${encodeURIComponent(runId)}/events`;
   while (!signal.aborted) {
     try {

@@ -2,11 +2,12 @@ import { lazy, Suspense } from "react";
 import { useNavigate } from "react-router";
 import { QueryState, Skeleton } from "@/components";
 import { cn } from "@/lib/cn";
+import { loadModule } from "@/lib/retry";
 import { useT } from "./locales";
 import type { NetworkNode } from "./nodes";
 import { useNetwork } from "./queries";
 
-const MapCanvas = lazy(() => import("./MapCanvas"));
+const MapCanvas = lazy(() => loadModule(() => import("./MapCanvas")));
 
 /** Up to three nodes form a row, or a column on a phone. */
 const HEIGHTS = ["h-56", "h-96 sm:h-64", "h-120 sm:h-64"];

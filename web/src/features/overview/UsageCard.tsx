@@ -2,10 +2,13 @@ import { useQuery } from "@tanstack/react-query";
 import { lazy, Suspense } from "react";
 import { Card, CardBody, CardHeader, Select, Skeleton } from "@/components";
 import { useQueryParam } from "@/lib/hooks";
+import { loadModule } from "@/lib/retry";
 import { useT } from "./locales";
 import { providersQuery } from "./queries";
 
-const Chart = lazy(async () => ({ default: (await import("@/components/chart")).ProviderUsageChart }));
+const Chart = lazy(async () => ({
+  default: (await loadModule(() => import("@/components/chart"))).ProviderUsageChart,
+}));
 
 /** Show the usage history of one provider, by default this node's own. */
 export function UsageCard() {
