@@ -11,6 +11,7 @@ from collections.abc import Awaitable, Callable
 from pathlib import Path
 
 from bench import (
+    console,
     crash_recovery,
     deploy_time,
     gateway_failures,
@@ -61,6 +62,7 @@ BENCHMARKS: dict[str, Benchmark] = {
     "host_failover": host_failover.run,
     "peer_deploy_time": peer_deploy_time.run,
     "kubernetes_deploy_time": kubernetes_deploy_time.run,
+    "console": console.run,
 }
 
 
