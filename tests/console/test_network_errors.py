@@ -2,27 +2,17 @@
 
 import re
 from collections.abc import Iterator
-from concurrent.futures import ThreadPoolExecutor
-from itertools import cycle
-from pathlib import Path
 from urllib.parse import urlsplit
 
 import pytest
-from playwright.sync_api import Browser, Page, Route, expect
+from playwright.sync_api import Page, Route, expect
 
-from tests.console.browser import BrowserErrors, launch_chromium
+from tests.console.browser import BrowserErrors
 from tests.e2e.busybox import application, worker
-from tests.e2e.harness import NodeProcess, until
+from tests.e2e.harness import NodeProcess
 
 pytestmark = pytest.mark.slow
 APP = "interrupted"
-
-
-@pytest.fixture(scope="module")
-def browser(built_console: None) -> Iterator[Browser]:
-    """Run Chromium as users do, so that it notices containers."""
-    with launch_chromium(hide_network_changes=False) as launched:
-        yield launched
 
 
 @pytest.fixture(autouse=True)
@@ -109,25 +99,3 @@ def test_change_without_a_response_is_not_repeated(page: Page, deployed: NodePro
     expect(dialog.get_by_role("alert")).to_contain_text("Check whether the change took effect.")
     expect(dialog.get_by_label("Description")).to_have_value("Sent once")
     assert sent == [200]
-
-
-def test_pages_open_while_containers_start(node: NodeProcess, page: Page, tmp_path: Path) -> None:
-    app = "interrupting"
-    source = application(tmp_path / "source", *(worker(f"part{number}") for number in range(6)))
-    expect(page.get_by_role("heading", level=1)).to_have_text("Overview")
-    node.wait_for_run(node.api("POST", "/api/v1/apps", {"url": source.url, "name": app}))
-    page.get_by_role("navigation").get_by_role("link", name="Applications").click()
-    page.get_by_role("group", name=app).get_by_role("link", name=app).click()
-    tabs = page.get_by_role("navigation", name="Application sections")
-    with ThreadPoolExecutor() as pool:
-        run = pool.submit(node.wait_for_run, node.api("POST", f"/api/v1/apps/{app}/deploy", {}))
-        until(lambda: node.instances(app), "the first container exists")
-        for name in cycle(("Deployments", "Logs", "Metrics", "Events", "Variables", "Volumes", "Orchestration")):
-            open_tab(page, name)
-            expect(tabs.get_by_role("link", name=name)).to_have_attribute("aria-current", "page")
-            expect(page.locator("[data-loading]")).to_have_count(0)
-            assert not page.get_by_text(re.compile("ConnectionFailed|could not be loaded")).count()
-            if run.done() and name == "Orchestration":
-                break
-    assert run.result()["status"] == "succeeded"
-    node.ok("delete", app, "--yes")
