@@ -84,6 +84,12 @@ async def run(generator: LoadGenerator, directory: Path, options: Options) -> li
 
 
 def _measure(directory: Path, options: Options) -> list[BenchmarkResult]:
+    results: list[BenchmarkResult] = []
+
+    def record(result: BenchmarkResult) -> None:
+        options.log(f"{result.metric}: {result.value}")
+        results.append(result)
+
     run_setup("build")
     apps, lines = max(50, options.scaled(APPS)), max(1000, options.scaled(LOG_LINES))
     script = f'seq {lines} | sed "s/.*/request & GET products status=200 duration=12ms/"; exec sleep 100000'
@@ -91,19 +97,19 @@ def _measure(directory: Path, options: Options) -> list[BenchmarkResult]:
     with run_node(directory / "node", engine_url()) as node:
         node.ok("deploy", source.url, "--name", APP)
         with launch_chromium() as browser:
-            results = [_measure_interactive(browser, node, "1 app", options)]
+            record(_measure_interactive(browser, node, "1 app", options))
         asyncio.run(_create_apps(node, apps - 1))
         with launch_chromium() as browser:
-            results.append(_measure_interactive(browser, node, f"{apps:,} apps", options))
+            record(_measure_interactive(browser, node, f"{apps:,} apps", options))
             with _open_page(browser, node, f"/ui/apps/{APP}") as page:
-                results.append(_measure_changes(page, node, "the app's page", options))
+                record(_measure_changes(page, node, "the app's page", options))
             with _open_page(browser, node, "/ui/apps") as page:
-                results.append(_measure_changes(page, node, f"the list of {apps:,} apps", options))
+                record(_measure_changes(page, node, f"the list of {apps:,} apps", options))
                 expect(page.get_by_role("group", name="All applications")).to_contain_text(f"{apps:,}")
-                results.append(_measure_scrolling(page.locator("html"), f"{apps:,} apps", options))
+                record(_measure_scrolling(page.locator("html"), f"{apps:,} apps", options))
             with _open_page(browser, node, f"/ui/apps/{APP}/logs?tail={LOG_LINES}") as page:
                 expect(page.get_by_text(f"{lines:,} lines", exact=True)).to_be_visible()
-                results.append(_measure_scrolling(page.get_by_role("log"), f"{lines:,} log lines", options))
+                record(_measure_scrolling(page.get_by_role("log"), f"{lines:,} log lines", options))
     return results
 
 
