@@ -6,6 +6,7 @@ from dataclasses import dataclass, replace
 from activities.prepare.volumes import VolumeResolver
 from iarnet.analysis_service.base import Analyzer
 from iarnet.analysis_service.cache import analyze_and_store, find_analysis
+from iarnet.analysis_service.removals import check_removals
 from iarnet.errors import MissingVariable, NotFound, NothingToRun, WrongPort
 from iarnet.models.activity_io import PrepareChangeInput
 from iarnet.models.analysis import PLAN_NOTE_WARNINGS, Analysis, AnalysisWarning
@@ -304,6 +305,7 @@ class RevisionResolver:
     ) -> Revision:
         """Build a revision of all components, with a placeholder number. `previous` determines the volume keys."""
         source, analysis = await self._load_analysis(app, commit, overrides)
+        await check_removals(self._store, app.name, analysis, overrides.values, previous)
         components = tuple(scope_component_to_app(app.name, c, analysis.edges) for c in analysis.components)
         overridden = self._override_analysis(
             analysis.model_copy(update={"components": components}), overrides, app.name

@@ -211,6 +211,10 @@ class RevisionRepository(Protocol):
     async def get_analysis(self, app: str, tree: str, variables_digest: str = "") -> Analysis | None:
         """Return the analysis of a tree with the variables that have this digest, or None."""
 
+    async def list_analyses(self, app: str) -> Sequence[Analysis]:
+        """Return the stored analyses of all of an application's trees and variables, in no particular order."""
+        ...
+
     async def save(self, revision: Revision) -> None:
         """Store an immutable revision.
 

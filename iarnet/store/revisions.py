@@ -82,6 +82,10 @@ class SqlRevisionRepository:
         key = format_analysis_key(tree, variables_digest)
         return await self._database.read(lambda c: select_rows(c, _ANALYSES, app=app, tree=key).scalar())
 
+    async def list_analyses(self, app: str) -> Sequence[Analysis]:
+        """Read all analyses of an app."""
+        return await self._database.read(lambda c: [*select_rows(c, _ANALYSES, app=app).scalars()])
+
     async def save(self, revision: Revision) -> None:
         """Insert a revision, or verify that the stored one has the same content."""
         values = {"app": revision.app, "number": revision.number, "revision": revision}

@@ -698,3 +698,34 @@ async def test_peer_cannot_move_a_component_back_to_its_outdated_volume(
     await peer.deploy(operation.spec.model_copy(update={"name": "iarnet-shop-db-r9-0", "revision": 9, "epoch": 99}))
     plan = await harness.plan(await harness.begin(ChangeRequest(app="shop", cause="heal", revision=1)))
     assert [(kept.instance, kept.provider_id) for kept in plan.kept] == [(operation.instance, "one")]
+
+
+@pytest.mark.parametrize("settings", [{"mial.remove": "true"}, {"web.needs.mial": "none"}])
+async def test_misspelled_removal_is_refused(
+    harness: PlanningHarness, tmp_path: Path, settings: dict[str, str]
+) -> None:
+    await harness.set_provider_status(one="active")
+    await harness.import_and_analyze(application(tmp_path / "repository", worker("web"), worker("mail")))
+    with pytest.raises(InvalidInput, match="'mial' does not exist") as refused:
+        await harness.deploy(ChangeRequest(app="shop", settings=settings))
+    assert "Did you mean 'mail'?" in refused.value.hint
+    assert (await harness.store.apps.get("shop")).settings == AppOverrides()
+
+    await harness.store.apps.set_overrides("shop", AppOverrides(values=settings))
+    with pytest.raises(InvalidInput, match="'mial' does not exist"):
+        await harness.deploy(ChangeRequest(app="shop"))
+    assert (await harness.deploy(ChangeRequest(app="shop", settings=dict.fromkeys(settings, "")))).operations
+
+
+@pytest.mark.parametrize("was_deployed", [True, False])
+async def test_removal_outlives_its_component(harness: PlanningHarness, tmp_path: Path, was_deployed: bool) -> None:
+    await harness.set_provider_status(one="active")
+    source = application(tmp_path / "repository", worker("web"), worker("mail"))
+    await harness.import_and_analyze(source)
+    await harness.store.apps.set_overrides("shop", AppOverrides(values={"mail.remove": "true"}))
+    if was_deployed:
+        await harness.deploy(ChangeRequest(app="shop"))
+    source.write("iarnet.yaml", render_manifest(worker("web"))).commit()
+    await harness.import_and_analyze(source)
+    plan = await harness.deploy(ChangeRequest(app="shop"))
+    assert [each.component for each in (*plan.operations, *plan.kept)] == ["web"]
