@@ -88,18 +88,14 @@ def _authorize_service_account(principal: Principal, request: ProviderRegistrati
 
 
 async def _inspect(context: ApiContext, request: ProviderRegistration) -> ProviderInspection:
-    """Inspect a provider. The credentials in `config` are secrets for that long, apart from any that are in use."""
+    """Inspect a provider. The credentials in `config` are held in memory, apart from any that are in use."""
     prefix = f"{request.secret_prefix}/test-{uuid.uuid4().hex}"
     names = {key: f"{prefix}/{key}" for key in request.config if key in _CREDENTIAL_KEYS}
     config = {key: value for key, value in request.config.items() if key not in names}
-    try:
-        for key, name in names.items():
-            await context.secrets.put(name, request.config[key])
+    with context.secrets.hold_in_memory({name: request.config[key] for key, name in names.items()}):
         return await context.inspect_provider(
             request.model_copy(update={"config": config, "secrets": request.secrets | names})
         )
-    finally:
-        await context.secrets.delete(prefix)
 
 
 async def _get_registration(context: ApiContext, provider_id: str) -> ProviderRegistration:

@@ -1,6 +1,7 @@
 """The secret store interface and secret naming. All other code passes secret names, never values."""
 
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Mapping
+from contextlib import AbstractContextManager
 from typing import Protocol
 
 from iarnet.models.component import EnvVar
@@ -45,6 +46,13 @@ class SecretStore(Protocol):
 
     async def restore(self, name: str, value: str, version: str) -> None:
         """Store a secret of another node with its `get_version`, so that its instances count as unchanged."""
+        ...
+
+    def hold_in_memory(self, values: Mapping[str, str]) -> AbstractContextManager[None]:
+        """Let `get` return these values in this process, until the block ends. The names must be unused.
+
+        Nothing is written, so a crash leaves nothing behind.
+        """
         ...
 
     async def get(self, name: str) -> str:

@@ -12,7 +12,8 @@ import secrets
 import stat
 import string
 import tempfile
-from contextlib import suppress
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Protocol
 from urllib.parse import quote
@@ -60,6 +61,7 @@ class EncryptedSecretStore:
                 f"The secret encryption key is {len(key)} bytes long; expected {_KEY_BYTES}.", where="secrets"
             )
         self._rows, self._cipher = rows, AESGCM(key)
+        self._held: dict[str, str] = {}
         self._known_values: set[str] = set()
         self._pattern: re.Pattern[str] | None = None
         self._lock = asyncio.Lock()
@@ -97,8 +99,22 @@ class EncryptedSecretStore:
         """Encrypt and store a secret with a version of 24 hexadecimal digits. Raises like `put`."""
         await self._write(name, value, _RESTORED_FORMAT_VERSION + bytes.fromhex(version))
 
+    @contextmanager
+    def hold_in_memory(self, values: Mapping[str, str]) -> Iterator[None]:
+        """Serve values from memory until the block ends. They are redacted like stored ones."""
+        for value in values.values():
+            self._register_for_redaction(value)
+        self._held.update(values)
+        try:
+            yield
+        finally:
+            for name in values:
+                del self._held[name]
+
     async def get(self, name: str) -> str:
         """Decrypt and return a secret. Raises `NotFound`, or `InvalidConfig` if decryption fails."""
+        if name in self._held:
+            return self._held[name]
         ciphertext = await self._rows.get(_storage_key(name))
         if ciphertext is None:
             hint = f"Store it first: `iarnet secrets set {name}`."
