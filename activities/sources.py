@@ -47,6 +47,7 @@ class SourceActivities:
                 raise
             fault_injection.crash_if_fault_armed("source.fetched")
             if git != app.git:
+                await self._update_credential(app, git)
                 await apps.set_git(request.app, git)
             await self._store.revisions.save_source(source.model_copy(update={"fetched_at": self._clock()}))
             changed = before is None or before.app_tree != source.app_tree
@@ -62,6 +63,13 @@ class SourceActivities:
                 hint=f"Deploy edits with `iarnet code deploy {app}`.",
             )
         return commit
+
+    async def _update_credential(self, app: App, git: GitSource) -> None:
+        """Give the deployed commit the new credential. An adopted one has none, and an edit is never imported."""
+        deployed = await self._store.revisions.get_source(app.name, app.commit) if app.commit else None
+        if deployed and deployed.git.url == git.url and deployed.git.credential != git.credential:
+            updated = deployed.git.model_copy(update={"credential": git.credential})
+            await self._store.revisions.save_source(deployed.model_copy(update={"git": updated}))
 
     async def _discard(self, app: App) -> None:
         """Delete an application that was created only for this import, unless it has been used since."""

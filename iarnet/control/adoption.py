@@ -346,5 +346,13 @@ def _describe_losses(state: AppState) -> Iterator[str]:
         yield f"The domain {host} was served by the lost controller, and is not recovered."
     if any(endpoint.revision is None for endpoint in state.endpoints):
         yield "External endpoints are not recovered."
+    if any(source.edit for source in state.sources):
+        app = state.app.name
+        yield (
+            f"{app} runs edits that are not in its Git repository, and the next deployment replaces them. "
+            f"Export them with `iarnet code patch {app} --at deployed`."
+        )
+    if state.undeployed_edit:
+        yield f"The edits up to commit {state.undeployed_edit[:12]} are not recovered, unless they were deployed."
     if credentials := sorted(list_git_credentials(state)):
         yield f"To fetch the source, store {credentials[0]} and pass --credential to the next deployment."

@@ -63,11 +63,13 @@ async def read_app_state(
     trees = {revision.get_tree(component.name) for component in revision.components} - {"", revision.tree}
     sources = [await store.revisions.get_source(app.name, revision.commit)]
     sources += [await store.revisions.find_source_by_tree(app.name, tree) for tree in sorted(trees)]
+    edit = await store.revisions.get_edit_head(app.name)
     states = await store.providers.list_states()
     return AppState(
         app=app,
         revision=revision,
         sources=tuple(filter(None, sources)),
+        undeployed_edit=edit.commit if edit and edit not in sources else "",
         providers=tuple(_record_provider(state, member, names) for state in states if state.info.id in ids),
         aliases=dict(aliases),
         instances=tuple(instances),

@@ -20,7 +20,7 @@ def sign_record(credentials: SealingCredentials, claim: ControlClaim, state: App
         sealed = b64encode(credentials.seal(data, _derive_context(claim))).decode()
     if len(sealed) > MAX_SEALED_CHARS:
         message = f"The state of {claim.app} is too large to be kept by its owners, so it cannot be adopted."
-        raise PayloadTooLarge(message, where=claim.app, hint="Make its files and variables smaller.")
+        raise PayloadTooLarge(message, where=claim.app, hint="Make its files, variables and code edits smaller.")
     claim = claim.model_copy(update={"state_digest": _hash(sealed)})
     return ControlRecord(
         claim=claim,

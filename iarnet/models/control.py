@@ -171,6 +171,7 @@ class AppState(Value):
     """The part of a controller's store that describes one application. Provider IDs are the controller's.
 
     Attributes:
+        undeployed_edit: The last commit that was saved on the controller, if it is not among `sources`.
         aliases: Further names of providers in placement constraints.
         entry_providers: The provider whose host is each published component's address.
         domains: The host names of the domains, which only the controller serves.
@@ -180,6 +181,7 @@ class AppState(Value):
     app: App
     revision: Revision
     sources: tuple[SourceSnapshot, ...] = ()
+    undeployed_edit: str = Field(default="", pattern=r"^[0-9a-f]{0,64}$")
     providers: tuple[RecordedProvider, ...] = ()
     aliases: dict[str, str] = {}
     instances: tuple[RecordedInstance, ...] = ()

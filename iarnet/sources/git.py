@@ -152,12 +152,19 @@ class GitSourceStore:
         marker = f"refs/iarnet{'-edits' if source.edit else ''}/{source.commit}"
         if (repository / marker).exists():
             return
-        await self.fetch(source.app, source.git, source.edit.base if source.edit else source.commit)
-        if source.edit:
-            # The lock keeps the rollback of a failed fetch from deleting this pack.
-            async with self._lock(source.app):
-                await asyncio.to_thread(self._add_pack, repository, base64.b64decode(source.edit.pack))
-                await self._git("update-ref", marker, source.commit, repository=repository)
+        if source.edit is None:
+            await self.fetch(source.app, source.git, source.commit)
+            return
+        try:
+            await self.fetch(source.app, source.git, source.edit.base)
+        except IarnetError as error:
+            message = f"The edit {source.commit[:12]} needs commit {source.edit.base[:12]} of the Git repository."
+            hint = f"Make that commit available to this node, or replace the edits with `iarnet deploy {source.app}`."
+            raise type(error)(f"{message} {error.message}", where=error.where, hint=hint, log=error.log) from error
+        # The lock keeps the rollback of a failed fetch from deleting this pack.
+        async with self._lock(source.app):
+            await asyncio.to_thread(self._add_pack, repository, base64.b64decode(source.edit.pack))
+            await self._git("update-ref", marker, source.commit, repository=repository)
 
     def open_objects(self, app: str) -> GitObjectReader:
         """Open an application's object database, which the caller closes. This blocks. Raises `NotFound`."""

@@ -1,23 +1,39 @@
 """Control records and adoption among members with real stores, gossip and mTLS, but without providers."""
 
 import asyncio
+import shutil
+import tarfile
 from base64 import b64decode
 from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Sequence
-from contextlib import AsyncExitStack
+from contextlib import AsyncExitStack, aclosing
 from datetime import timedelta
 from itertools import product
 from pathlib import Path
 from secrets import token_bytes, token_hex
 
 import pytest
+from temporalio.testing import ActivityEnvironment
 
+from activities.sources import SourceActivities
+from iarnet.builds.inputs import open_build_inputs
+from iarnet.builds.unavailable_builder import UnavailableImageBuilder
 from iarnet.certificates.internal_ca import INTERNAL_CA_SECRET
 from iarnet.config.settings import Settings
 from iarnet.control.adoption import AdoptionService
+from iarnet.control.app_state import read_app_state
 from iarnet.control.context import ControlContext
 from iarnet.control.exchange import RecordExchange
 from iarnet.control.records import open_record, sign_record, verify_record
-from iarnet.errors import AlreadyExists, Conflict, Forbidden, InvalidInput, NotFound, StaleEpoch, Unauthorized
+from iarnet.errors import (
+    AlreadyExists,
+    Conflict,
+    Forbidden,
+    InvalidInput,
+    NotFound,
+    RefNotFound,
+    StaleEpoch,
+    Unauthorized,
+)
 from iarnet.models.component import BuildSpec, EnvVar
 from iarnet.models.control import (
     EXCHANGE_RECORD,
@@ -30,14 +46,20 @@ from iarnet.models.control import (
     RecordedSecret,
     derive_adoption_epoch,
 )
+from iarnet.models.image import BuildRequest
 from iarnet.models.network import Peer
-from iarnet.models.source import GitSource
+from iarnet.models.source import GitSource, SourceSnapshot
+from iarnet.models.workflow_io import ImportRequest
 from iarnet.network.base import SealingCredentials
 from iarnet.network.loopback import LoopbackCalls
 from iarnet.providers.registry import ProviderRegistry
 from iarnet.secrets.encrypted_store import EncryptedSecretStore
+from iarnet.sources.base import CommitRequest
+from iarnet.sources.code_repository import GitCodeRepository
+from iarnet.sources.git import GitSourceStore
 from iarnet.store.sql import SqlStore
 from tests.control_records import CREATED_AT, build_claim, build_record, build_state
+from tests.e2e.repository import repository
 from tests.integration.member_credentials import now
 from tests.members import Members, RunningMember, create_members, wait_until
 from tests.network_credentials import InMemoryNetwork
@@ -211,6 +233,81 @@ async def test_adoption_restores_secrets_names_the_missing_ones_and_can_be_repea
     assert [each.claim.controller_name for each in network.owner.table.list_entries()] == ["admin"]
     assert await admin.adopt() == result
     assert await admin.adoption.list_apps() == []
+
+
+async def adopt_edits(network: Network, directory: Path) -> tuple[AdoptResult, SourceSnapshot, SourceSnapshot]:
+    """Adopt an application that runs one edit and has another, and return the result and both edits."""
+    upstream = repository(directory / "upstream", Dockerfile="FROM scratch\n", page="upstream")
+    store, sources = await new_store(directory / "lost.db", now), GitSourceStore(directory / "lost", allow_file=True)
+    async with aclosing(store):
+        git = GitSource(url=upstream.url)
+        await store.apps.create("shop", git)
+        commits = [await sources.fetch("shop", git, await sources.resolve(git))]
+        for text in ("deployed", "not deployed"):
+            request = CommitRequest({"page": text}, text, "tester", "tester@example.com", CREATED_AT)
+            commits.append(await GitCodeRepository(sources).create_commit(commits[-1], request))
+            await store.revisions.append_edit(commits[-1], commits[-2].commit)
+        _, deployed, newer = commits
+        template = build_state()
+        await store.revisions.save(
+            template.revision.model_copy(update=deployed.model_dump(include={"commit", "tree"}))
+        )
+        app = template.app.model_copy(update={"git": git, "commit": deployed.commit})
+        secrets, member = (
+            EncryptedSecretStore(store.secrets, token_bytes(32)),
+            network.owner.member.credentials.member,
+        )
+        state = await read_app_state(store, secrets, app, member=member, names={}, aliases={})
+    assert state
+    await network.lose_controller(state)
+    upstream.write("page", "newer upstream").commit()
+    return await network.admin.adopt(), deployed, newer
+
+
+def open_sources(node: Node, directory: Path) -> GitSourceStore:
+    return GitSourceStore(directory, allow_file=True, recall=node.store.revisions.find_source_by_tree)
+
+
+async def test_adopter_can_build_and_export_the_deployed_edit(network: Network, tmp_path: Path) -> None:
+    result, deployed, newer = await adopt_edits(network, tmp_path)
+    assert "iarnet code patch shop --at deployed" in result.notes[0]
+    assert f"{newer.commit[:12]} are not recovered" in result.notes[1]
+
+    sources = open_sources(network.admin, tmp_path / "adopter")
+    build = BuildSpec(dockerfile="Dockerfile")
+    request = BuildRequest(app="shop", component="web", tree=deployed.tree, build=build, image="iarnet/shop:edit")
+    # Local builds, builds on peers and builds for clusters all read these inputs.
+    async with open_build_inputs(sources, request) as inputs:
+        with tarfile.open(fileobj=inputs.archive) as archive:
+            page = archive.extractfile("page")
+            assert page
+            assert page.read() == b"deployed"
+    adopted = await network.admin.store.revisions.get_source("shop", deployed.commit)
+    assert adopted
+    assert b"+deployed" in await GitCodeRepository(sources).format_patch(adopted)
+
+
+async def test_adopter_names_the_commit_that_an_edit_needs(network: Network, tmp_path: Path) -> None:
+    _, deployed, _ = await adopt_edits(network, tmp_path)
+    assert deployed.edit
+    shutil.rmtree(tmp_path / "upstream")
+    repository(tmp_path / "upstream", page="rewritten history")
+    with pytest.raises(
+        RefNotFound, match=f"edit {deployed.commit[:12]} needs commit {deployed.edit.base[:12]}"
+    ) as error:
+        await open_sources(network.admin, tmp_path / "adopter").tree("shop", deployed.tree)
+    assert "iarnet deploy shop" in error.value.hint
+
+
+async def test_adopted_edit_gets_the_credential_of_the_next_import(network: Network, tmp_path: Path) -> None:
+    _, deployed, _ = await adopt_edits(network, tmp_path)
+    admin = network.admin
+    sources = GitSourceStore(tmp_path / "adopter", allow_file=True, secrets=admin.secrets)
+    await admin.secrets.put("credentials/git", "a token")
+    activities = SourceActivities(admin.store, sources, admin.secrets, UnavailableImageBuilder(), now)
+    git = deployed.git.model_copy(update={"credential": "git"})
+    await ActivityEnvironment().run(activities.import_source, ImportRequest(app="shop", git=git))
+    assert await admin.store.revisions.get_source("shop", deployed.commit) == deployed.model_copy(update={"git": git})
 
 
 async def test_adoption_is_refused_without_changing_anything(network: Network) -> None:
