@@ -147,70 +147,11 @@ def show_status(
     usage = session.client.get("apps", app, "usage")
     if session.output.json:
         return session.output.print_json(found | {"domains": domains, "usage": usage})
-    change = _format_last_deployment(found)
-    session.output.out.print(
-        Text.assemble(
-            (found["name"], "bold"),
-            "  ",
-            colorize_status(found["status"]),
-            f"  r{found['revision']}  " if found["revision"] else "  ",
-        )
-        + Text.assemble(*(("last deployment: ", change, f" ({found['deployment']['actor']})  ") if change else ()))
-        + Text(replace_control_characters(f"{found['git']['url']} {(found['commit'] or '')[:12]}"), style="dim")
-    )
-    show_traffic = any(has_recent_traffic(c) for c in found["components"])
-    rows = [
-        (
-            c["name"],
-            c["kind"],
-            colorize_status(c["phase"] if c["state"] == "changing" else c["state"]),
-            _format_replicas(c),
-            *_format_lifetime([i for i in usage["instances"] if i["component"] == c["name"]]),
-            ", ".join(dict.fromkeys(instance["provider_id"] for instance in c["instances"])),
-            ", ".join(format_published_address(url, c["on_all_interfaces"]) for url in c["addresses"]),
-            *(format_traffic(c) if show_traffic else ()),
-            c["detail"],
-        )
-        for c in found["components"]
-    ]
-    if rows:
-        columns = (
-            "component",
-            "kind",
-            "state",
-            "replicas",
-            "uptime",
-            "restarts",
-            "provider",
-            "address",
-            *(TRAFFIC_COLUMNS if show_traffic else ()),
-            "details",
-        )
-        session.output.print_table(columns, rows)
-    for domain in domains:
-        target = domain["redirect_to"] or domain["component"]
-        problem = domain["problem"] or domain["warning"]
-        session.output.out.print(
-            Text.assemble(
-                f"{domain['url']} -> {target}  ",
-                colorize_status(domain["state"]),
-                f"  {replace_control_characters(problem)}" if problem else "",
-            )
-        )
+    _print_status_header(session, found)
+    _print_components(session, found["components"], usage["instances"])
+    _print_domains(session, domains)
     _print_warnings(session, found["warnings"])
-    failure = (found["deployment"] or {}).get("failure")
-    if failure:
-        summary = prefix_with_component_name(failure["component"], failure["message"])
-        session.output.print_text(f"last deployment failed: {summary}  [{failure['code']}]", style="red")
-        if (omitted := len(failure["log"]) - _STATUS_LOG_LINES) > 0:
-            session.output.print_text(
-                f"  | ({omitted} earlier lines omitted; see `{_log_command(app, failure)}`)", style="dim"
-            )
-        for line in failure["log"][-_STATUS_LOG_LINES:]:
-            session.output.print_text(f"  | {line}", style="dim")
-        session.output.print_text(f"  hint: {failure['hint'] or f'Fix the cause, then run `iarnet retry {app}`.'}")
-    for leftover in ((found["deployment"] or {}).get("progress") or {}).get("rollback_leftovers", ()):
-        session.output.print_text(f"not rolled back: {leftover}", style="yellow")
+    _print_deployment_problems(session, app, found["deployment"] or {})
     return None
 
 
@@ -286,6 +227,81 @@ def explain_placement(ctx: typer.Context, app: AppArgument, component: Component
     if rejections:
         session.output.print_table(("rejected provider", "filter", "reason"), rejections)
     return None
+
+
+def _print_status_header(session: CliSession, found: dict[str, Any]) -> None:
+    change = _format_last_deployment(found)
+    session.output.out.print(
+        Text.assemble(
+            (found["name"], "bold"),
+            "  ",
+            colorize_status(found["status"]),
+            f"  r{found['revision']}  " if found["revision"] else "  ",
+        )
+        + Text.assemble(*(("last deployment: ", change, f" ({found['deployment']['actor']})  ") if change else ()))
+        + Text(replace_control_characters(f"{found['git']['url']} {(found['commit'] or '')[:12]}"), style="dim")
+    )
+
+
+def _print_components(session: CliSession, components: list[dict[str, Any]], usage: list[dict[str, Any]]) -> None:
+    show_traffic = any(has_recent_traffic(c) for c in components)
+    rows = [
+        (
+            c["name"],
+            c["kind"],
+            colorize_status(c["phase"] if c["state"] == "changing" else c["state"]),
+            _format_replicas(c),
+            *_format_lifetime([i for i in usage if i["component"] == c["name"]]),
+            ", ".join(dict.fromkeys(instance["provider_id"] for instance in c["instances"])),
+            ", ".join(format_published_address(url, c["on_all_interfaces"]) for url in c["addresses"]),
+            *(format_traffic(c) if show_traffic else ()),
+            c["detail"],
+        )
+        for c in components
+    ]
+    if rows:
+        columns = (
+            "component",
+            "kind",
+            "state",
+            "replicas",
+            "uptime",
+            "restarts",
+            "provider",
+            "address",
+            *(TRAFFIC_COLUMNS if show_traffic else ()),
+            "details",
+        )
+        session.output.print_table(columns, rows)
+
+
+def _print_domains(session: CliSession, domains: list[dict[str, Any]]) -> None:
+    for domain in domains:
+        target = domain["redirect_to"] or domain["component"]
+        problem = domain["problem"] or domain["warning"]
+        session.output.out.print(
+            Text.assemble(
+                f"{domain['url']} -> {target}  ",
+                colorize_status(domain["state"]),
+                f"  {replace_control_characters(problem)}" if problem else "",
+            )
+        )
+
+
+def _print_deployment_problems(session: CliSession, app: str, deployment: dict[str, Any]) -> None:
+    failure = deployment.get("failure")
+    if failure:
+        summary = prefix_with_component_name(failure["component"], failure["message"])
+        session.output.print_text(f"last deployment failed: {summary}  [{failure['code']}]", style="red")
+        if (omitted := len(failure["log"]) - _STATUS_LOG_LINES) > 0:
+            session.output.print_text(
+                f"  | ({omitted} earlier lines omitted; see `{_log_command(app, failure)}`)", style="dim"
+            )
+        for line in failure["log"][-_STATUS_LOG_LINES:]:
+            session.output.print_text(f"  | {line}", style="dim")
+        session.output.print_text(f"  hint: {failure['hint'] or f'Fix the cause, then run `iarnet retry {app}`.'}")
+    for leftover in (deployment.get("progress") or {}).get("rollback_leftovers", ()):
+        session.output.print_text(f"not rolled back: {leftover}", style="yellow")
 
 
 def _print_placement(session: CliSession, assignments: list[dict[str, Any]]) -> None:

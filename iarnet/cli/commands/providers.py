@@ -8,7 +8,7 @@ import typer
 from iarnet.cli.arguments import YesOption, confirm_action, parse_key_values
 from iarnet.cli.exit_codes import EXIT_FAILED
 from iarnet.cli.output import colorize_status, to_single_line
-from iarnet.cli.session import get_session
+from iarnet.cli.session import CliSession, get_session
 from iarnet.errors import InvalidInput
 from iarnet.models.quantity import format_milli_units, format_size, parse_milli_units, parse_size
 
@@ -19,6 +19,65 @@ _LIMIT_FIELDS = {
     "gpu": ("gpu_millis", parse_milli_units),
 }
 _ProviderArgument = Annotated[str, typer.Argument(metavar="ID", help="Provider ID.", show_default=False)]
+_UrlArgument = Annotated[
+    str,
+    typer.Argument(
+        metavar="URL",
+        help="Such as tcp://host:2376, ssh://user@host or, for a cluster, https://host:6443.",
+        show_default=False,
+    ),
+]
+_TypeOption = Annotated[
+    str, typer.Option("--type", metavar="TYPE", help="Provider type: docker or kubernetes. Detected by default.")
+]
+_KubeconfigOption = Annotated[
+    Path | None, typer.Option("--kubeconfig", metavar="FILE", help="Register the cluster in this kubeconfig.")
+]
+_ContextOption = Annotated[
+    str, typer.Option("--context", metavar="NAME", help="Context in the kubeconfig. Defaults to the current one.")
+]
+_TokenFileOption = Annotated[
+    Path | None, typer.Option("--token-file", metavar="FILE", help="File with a bearer token for the cluster.")
+]
+_InClusterOption = Annotated[
+    bool, typer.Option("--in-cluster", help="Register the cluster that the node runs in, as its service account.")
+]
+_NamespaceOption = Annotated[
+    str, typer.Option("--namespace", metavar="NAME", help="Run all applications in this namespace.")
+]
+_TitleOption = Annotated[str, typer.Option("--title", metavar="TEXT", help="Display name. Defaults to the ID.")]
+_DescriptionOption = Annotated[str, typer.Option("--description", metavar="TEXT", help="What it is used for.")]
+_LocationOption = Annotated[str, typer.Option("--location", metavar="TEXT", help="Where it is, such as a room.")]
+_ConfigOption = Annotated[
+    list[str] | None,
+    typer.Option(
+        "--config-value",
+        metavar="KEY=VALUE|KEY=@FILE",
+        help="Provider option, such as ca_cert=@ca.pem. Repeatable.",
+    ),
+]
+_SecretsOption = Annotated[
+    list[str] | None,
+    typer.Option(
+        "--secret",
+        metavar="KEY=NAME",
+        help="Provider option read from a stored secret, such as client_key=keys/box. Repeatable.",
+    ),
+]
+_LabelsOption = Annotated[
+    list[str] | None, typer.Option("--label", metavar="KEY=VALUE", help="Provider label. Repeatable.")
+]
+_LimitsOption = Annotated[
+    list[str] | None,
+    typer.Option(
+        "--limit",
+        metavar="RESOURCE=AMOUNT",
+        help="Maximum cpu, memory, storage or gpu that applications may reserve, such as memory=8Gi. Repeatable.",
+    ),
+]
+_DryRunOption = Annotated[
+    bool, typer.Option("--dry-run", help="Test the connection and show each check, but register nothing.")
+]
 
 
 def list_providers(ctx: typer.Context) -> None:
@@ -49,74 +108,28 @@ def list_providers(ctx: typer.Context) -> None:
 def add_provider(
     ctx: typer.Context,
     provider: _ProviderArgument,
-    url: Annotated[
-        str,
-        typer.Argument(
-            metavar="URL",
-            help="Such as tcp://host:2376, ssh://user@host or, for a cluster, https://host:6443.",
-            show_default=False,
-        ),
-    ] = "",
-    kind: Annotated[
-        str, typer.Option("--type", metavar="TYPE", help="Provider type: docker or kubernetes. Detected by default.")
-    ] = "",
-    kubeconfig: Annotated[
-        Path | None, typer.Option("--kubeconfig", metavar="FILE", help="Register the cluster in this kubeconfig.")
-    ] = None,
-    context: Annotated[
-        str, typer.Option("--context", metavar="NAME", help="Context in the kubeconfig. Defaults to the current one.")
-    ] = "",
-    token_file: Annotated[
-        Path | None, typer.Option("--token-file", metavar="FILE", help="File with a bearer token for the cluster.")
-    ] = None,
-    in_cluster: Annotated[
-        bool, typer.Option("--in-cluster", help="Register the cluster that the node runs in, as its service account.")
-    ] = False,
-    namespace: Annotated[
-        str, typer.Option("--namespace", metavar="NAME", help="Run all applications in this namespace.")
-    ] = "",
-    title: Annotated[str, typer.Option("--title", metavar="TEXT", help="Display name. Defaults to the ID.")] = "",
-    description: Annotated[str, typer.Option("--description", metavar="TEXT", help="What it is used for.")] = "",
-    location: Annotated[str, typer.Option("--location", metavar="TEXT", help="Where it is, such as a room.")] = "",
-    config: Annotated[
-        list[str] | None,
-        typer.Option(
-            "--config-value",
-            metavar="KEY=VALUE|KEY=@FILE",
-            help="Provider option, such as ca_cert=@ca.pem. Repeatable.",
-        ),
-    ] = None,
-    secrets: Annotated[
-        list[str] | None,
-        typer.Option(
-            "--secret",
-            metavar="KEY=NAME",
-            help="Provider option read from a stored secret, such as client_key=keys/box. Repeatable.",
-        ),
-    ] = None,
-    labels: Annotated[
-        list[str] | None, typer.Option("--label", metavar="KEY=VALUE", help="Provider label. Repeatable.")
-    ] = None,
-    limits: Annotated[
-        list[str] | None,
-        typer.Option(
-            "--limit",
-            metavar="RESOURCE=AMOUNT",
-            help="Maximum cpu, memory, storage or gpu that applications may reserve, such as memory=8Gi. Repeatable.",
-        ),
-    ] = None,
-    dry_run: Annotated[
-        bool, typer.Option("--dry-run", help="Test the connection and show each check, but register nothing.")
-    ] = False,
+    url: _UrlArgument = "",
+    kind: _TypeOption = "",
+    kubeconfig: _KubeconfigOption = None,
+    context: _ContextOption = "",
+    token_file: _TokenFileOption = None,
+    in_cluster: _InClusterOption = False,
+    namespace: _NamespaceOption = "",
+    title: _TitleOption = "",
+    description: _DescriptionOption = "",
+    location: _LocationOption = "",
+    config: _ConfigOption = None,
+    secrets: _SecretsOption = None,
+    labels: _LabelsOption = None,
+    limits: _LimitsOption = None,
+    dry_run: _DryRunOption = False,
 ) -> None:
     """Register a Docker engine or a Kubernetes cluster.
 
     A kubeconfig or token is kept in the node's secret store.
     """
     session = get_session(ctx)
-    values = {
-        key: _read_value(value, session.cwd) for key, value in parse_key_values(config, "--config-value").items()
-    }
+    values = _read_config_values(config, session.cwd)
     cluster = _read_cluster_config(session.cwd, kubeconfig, context, token_file, in_cluster, namespace)
     kind = _detect_type(kind, url, has_cluster_options=bool(cluster))
     body = {
@@ -132,9 +145,7 @@ def add_provider(
         "limits": _parse_limits(limits) if limits else None,
     }
     if dry_run:
-        test = session.client.post("connection-tests", body=body)
-        session.output.print_result(test, "\n".join(map(_format_check, test["checks"])))
-        raise typer.Exit(0 if test["ok"] else EXIT_FAILED)
+        raise typer.Exit(0 if _test_connection(session, body) else EXIT_FAILED)
     found = session.client.post("providers", body=body)
     session.output.print_result(found, f"Added provider {provider}: {_format_health(found['health'])}")
 
@@ -262,6 +273,13 @@ def _format_health(health: dict[str, Any]) -> str:
     return "\n  ".join(lines)
 
 
+def _test_connection(session: CliSession, registration: dict[str, Any]) -> bool:
+    """Print the checks of a registration, and return whether none failed."""
+    test = session.client.post("connection-tests", body=registration)
+    session.output.print_result(test, "\n".join(map(_format_check, test["checks"])))
+    return bool(test["ok"])
+
+
 def _format_check(check: dict[str, str]) -> str:
     line = f"{check['name']:<12} {check['status']:<8} {check['message']}".rstrip()
     return f"{line}\n  hint: {check['hint']}" if check["hint"] else line
@@ -272,6 +290,10 @@ def _remove_labels(labels: dict[str, str], keys: list[str]) -> dict[str, str]:
         hint = f"Its labels: {', '.join(labels) or 'none'}."
         raise InvalidInput(f"The provider has no label `{unknown[0]}`.", where="--remove-label", hint=hint)
     return {key: value for key, value in labels.items() if key not in keys}
+
+
+def _read_config_values(texts: list[str] | None, cwd: Path) -> dict[str, str]:
+    return {key: _read_value(value, cwd) for key, value in parse_key_values(texts, "--config-value").items()}
 
 
 def _read_credentials(texts: list[str], cwd: Path) -> dict[str, str]:
