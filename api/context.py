@@ -10,6 +10,8 @@ from typing import TYPE_CHECKING
 
 from temporalio.client import Client
 
+from api.views.measurement_cache import MeasurementCache
+from iarnet.analysis_service.base import ManifestAnalyzer
 from iarnet.control.adoption import AdoptionService
 from iarnet.gateway.base import Gateway
 from iarnet.models.analysis import Analysis
@@ -38,6 +40,7 @@ class ApiContext:
         refresh_provider: Applies a provider's stored registration and measures it, if this process monitors it.
         replay: Replays a run, given a workflow ID and a run ID (None for the latest run).
         analyze: Analyzes a repository with the given application variables, without importing it.
+        analyze_manifest: None if the node uses an external analyzer.
         list_refs: Lists the branches and tags of a repository, without importing it.
         code: Reads and edits source code.
         network: None in a process that serves only the API.
@@ -50,6 +53,7 @@ class ApiContext:
         authority: Returns the internal CA's certificate as PEM.
         temporal_ui: Base URL of the Temporal web UI, or empty.
         allowed_hosts: Accepted `Host` names besides loopback, including the listen host.
+        volume_sizes: Bytes by application, volume key and provider; None if the provider did not report them.
     """
 
     store: Store
@@ -68,6 +72,7 @@ class ApiContext:
     remove_provider: Callable[[str], Awaitable[None]]
     replay: Callable[[str, str | None], Awaitable[ReplayReport]]
     analyze: Callable[[GitSource, Mapping[str, str]], Awaitable[Analysis]]
+    analyze_manifest: ManifestAnalyzer | None = None
     list_refs: Callable[[GitSource], Awaitable[RemoteRefs]] | None = None
     code: CodeRepository | None = None
     network: NetworkControl | None = None
@@ -82,3 +87,4 @@ class ApiContext:
     task_queue: str = "iarnet"
     allowed_hosts: tuple[str, ...] = ()
     port_checker: PublishedPortChecker = field(default_factory=PublishedPortChecker)
+    volume_sizes: MeasurementCache[tuple[str, str, str], int | None] = field(default_factory=MeasurementCache)

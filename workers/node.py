@@ -653,6 +653,7 @@ def _create_api_context(
         remove_provider=supervisor.remove,
         replay=partial(replay.replay_workflow, connected.client),
         analyze=analysis.create_one_off_analyzer(settings, adapters.secrets).analyze,
+        analyze_manifest=analysis.create_manifest_analyzer(settings, adapters.sources),
         list_refs=adapters.sources.list_refs,
         code=GitCodeRepository(adapters.sources),
         network=network,

@@ -1,5 +1,7 @@
 """Routes that preview and export an application's components with overrides that are not stored."""
 
+import asyncio
+
 from fastapi import APIRouter
 from pydantic import Field
 
@@ -11,11 +13,13 @@ from api.permissions import require
 from api.runs.starter import WorkflowStarter
 from api.runs.status import WorkflowRunMonitor
 from api.schemas.requests import OverrideMap
+from iarnet.analysis.export_comparison import compare_export
 from iarnet.analysis.overrides import apply_overrides
 from iarnet.analysis.service_catalog import BACKING_SERVICES
 from iarnet.analysis.yaml_export import export_iarnet_yaml
 from iarnet.analysis_service.base import is_analysis_current
 from iarnet.analysis_service.cache import find_analysis
+from iarnet.analysis_service.removals import check_removals
 from iarnet.errors import (
     Conflict,
     IarnetError,
@@ -79,7 +83,11 @@ class Draft(Value):
 
 
 class ExportedDraft(Value):
-    """The text of an `iarnet.yaml`. `notes` name the settings that the format cannot express."""
+    """The text of an `iarnet.yaml`.
+
+    `notes` name the settings that the format cannot express, the overrides to keep, and what differs when the commit
+    is analyzed with the file. Without notes, the file gives the same components and dependencies.
+    """
 
     content: str = Field(examples=["components:\n  web:\n    image: nginx:stable\n"])
     notes: tuple[str, ...]
@@ -157,12 +165,30 @@ async def export_draft(
     app: AppName, context: ContextDep, starter: StarterDep, runs: RunsDep, body: DraftBody = DraftBody()
 ) -> ExportedDraft:
     """Return the components with overrides applied as an `iarnet.yaml`, without the values of secrets."""
-    _, detected, overrides = await _load_inputs(context, starter, runs, app, body)
+    source, detected, overrides = await _load_inputs(context, starter, runs, app, body)
     check_required_variables(app, detected.compose_variables.missing)
     analysis = apply_overrides(detected, overrides)
     check_has_components(app, analysis.components)
     content, notes = export_iarnet_yaml(analysis, overrides)
+    notes += await _verify_export(context, source, content, analysis, overrides)
     return ExportedDraft(content=content, notes=notes)
+
+
+async def _verify_export(
+    context: ApiContext, source: SourceSnapshot, content: str, expected: Analysis, overrides: AppOverrides
+) -> tuple[str, ...]:
+    """Analyze the commit with the exported file, and return notes on the differences."""
+    if context.analyze_manifest is None:
+        return (
+            "The file was not verified with the external analyzer. Keep the overrides, and review the next plan.",
+        )
+    try:
+        exported = await context.analyze_manifest(source, content, get_app_variables(overrides))
+    except (InvalidComponent, NothingToRun) as error:
+        return (f"Do not commit this file as it is. Its analysis fails: {error.message}",)
+    except IarnetError as error:
+        return (f"The file was not verified: {error.message}",)
+    return await asyncio.to_thread(compare_export, expected, exported, overrides)
 
 
 async def _load_inputs(
@@ -181,7 +207,11 @@ async def _load_inputs(
         analysis = await find_analysis(context.store, source, variables)
     if analysis is None:
         raise Conflict(f"The variables of {app!r} changed during the analysis.", where=app, hint="Try again.")
-    return source, analysis, merge_overrides(state.settings, ChangeRequest(app=app, settings=body.settings))
+    overrides = merge_overrides(state.settings, ChangeRequest(app=app, settings=body.settings))
+    if not analysis.compose_variables.missing:
+        running = await context.store.revisions.get(app, state.revision)
+        await check_removals(context.store, app, analysis, overrides.values, running)
+    return source, analysis, overrides
 
 
 def _list_unset_variables(analysis: Analysis) -> tuple[UnsetVariable, ...]:

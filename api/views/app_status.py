@@ -2,18 +2,20 @@
 
 from collections.abc import Iterable, Mapping, Sequence
 from datetime import datetime
+from functools import partial
 from typing import Literal
 
 from pydantic import ConfigDict, Field
 from pydantic.alias_generators import to_camel
 
+from api.context import ApiContext
 from api.views.usage import AppUsage, iterate_app_usage
+from api.views.volumes import read_volume_sizes
 from iarnet.models.app import App, AppEvent, AppStatus
 from iarnet.models.base import Timestamp, Value
 from iarnet.models.instance import InstanceRecord
 from iarnet.models.provider import ProviderState
 from iarnet.models.quantity import format_uptime
-from iarnet.store.base import Store
 
 RunStatus = Literal["running", "stopped", "error", "warning"]
 Health = Literal["healthy", "unhealthy", "unknown"]
@@ -77,7 +79,8 @@ class ApplicationStatus(_CamelCaseValue):
     cpu: float | None = Field(default=None, description="percent of the instances' limits")
     memory: float | None = Field(default=None, description="percent of the instances' limits")
     network: float | None = Field(default=None, description="bytes per second, received and sent")
-    storage: float | None = Field(default=None, description="percent; no provider measures it continuously")
+    storage: float | None = Field(default=None, description="percent of the storage of its volumes' providers")
+    storage_bytes: int | None = Field(default=None, description="the size of its volumes, up to 10 minutes ago")
     metrics: StatusMetrics
     health: Health
     health_checks: list[StatusHealthCheck]
@@ -85,8 +88,10 @@ class ApplicationStatus(_CamelCaseValue):
     last_updated: Timestamp
 
 
-async def load_app_statuses(store: Store, now: datetime, *, events_per_app: int) -> list[ApplicationStatus]:
+async def load_app_statuses(context: ApiContext, *, events_per_app: int) -> list[ApplicationStatus]:
     """Load the status of all applications, sorted by name, each with its latest events."""
+    store, now = context.store, context.clock()
+    volumes = await _load_volumes(context, now)
     providers = {state.info.id: state for state in await store.providers.list_states()}
     suspended = {(e.instance, e.provider_id) for e in await store.traffic.list_endpoints() if e.state == "suspended"}
     events = await store.events.list_latest(events_per_app) if events_per_app else {}
@@ -95,7 +100,8 @@ async def load_app_statuses(store: Store, now: datetime, *, events_per_app: int)
         # A job is not expected to keep running, and a stopped application has nothing to check.
         checked = [record for record in records if record.kind != "job" and app.status != "stopped"]
         checks = [_check_instance(record, providers, suspended, now) for record in checked]
-        statuses.append(_build_status(app, usage, checks, events.get(app.name, ()), now))
+        storage = _sum_storage(volumes.get(app.name, ()), providers)
+        statuses.append(_build_status(app, usage, checks, events.get(app.name, ()), now).model_copy(update=storage))
     return statuses
 
 
@@ -105,6 +111,31 @@ def derive_run_status(state: AppStatus, checks: Sequence[StatusHealthCheck]) -> 
     if state in ("failed", "degraded") or (state == "running" and passing < len(checks)):
         return "warning" if passing else "error"
     return "running" if passing or state == "running" else "stopped"
+
+
+async def _load_volumes(context: ApiContext, now: datetime) -> dict[str, list[tuple[str, int | None]]]:
+    """Return the provider and the size in bytes, if it is known, of each application's volumes."""
+    records = await context.store.volumes.list()
+    sizes = await context.volume_sizes.get(partial(read_volume_sizes, context), now) if records else {}
+    volumes: dict[str, list[tuple[str, int | None]]] = {}
+    for each in records:
+        volumes.setdefault(each.app, []).append((each.provider_id, sizes.get((each.app, each.key, each.provider_id))))
+    return volumes
+
+
+def _sum_storage(
+    volumes: Sequence[tuple[str, int | None]], providers: Mapping[str, ProviderState]
+) -> dict[str, float]:
+    """Return the fields `storage_bytes` and `storage`, as far as they are known. A partial sum would mislead."""
+    sizes = [size for _, size in volumes if size is not None]
+    if len(sizes) < len(volumes):
+        return {}
+    used = sum(sizes)
+    totals = [providers[id].capacity.total.storage_bytes if id in providers else 0 for id in dict(volumes)]
+    if not all(totals):
+        return {"storage_bytes": used}
+    # Significant digits, because a volume is often a tiny part of a disk.
+    return {"storage_bytes": used, "storage": float(f"{100 * used / sum(totals):.3g}") if used else 0.0}
 
 
 def _check_instance(

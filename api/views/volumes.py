@@ -39,18 +39,7 @@ class VolumeView(Value):
 
 async def list_volume_views(context: ApiContext, app: str = "", *, measure: bool = True) -> list[VolumeView]:
     """Return the volumes of `app`, or all, sorted by name and provider. Sizes need `measure`."""
-    store = context.store
-    active = [s.info for s in await store.providers.list_states() if s.status == "active" and not s.is_advertised]
-    # These keep this node's owner label, and would seem orphaned while their adopter uses them.
-    adopted = {entry.claim.app for entry in await store.controls.list() if entry.is_origin and entry.claim.is_adopted}
-    sizes: dict[tuple[str, str, str], int | None] = {
-        (record.app, record.key, record.provider_id): None for record in await store.volumes.list()
-    }
-    listings = await asyncio.gather(*(_read_provider(context, info.id, measure) for info in active))
-    for info, found in zip(active, listings, strict=True):
-        sizes |= {
-            volume: size for volume, size in found.items() if info.adopted_origin_id or volume[0] not in adopted
-        }
+    store, sizes = context.store, await read_volume_sizes(context, measure=measure)
     views: list[VolumeView] = []
     for name in sorted({name for name, _, _ in sizes if app in ("", name)}):
         states = await _classify_volumes(store, name, [(key, id) for each, key, id in sizes if each == name])
@@ -66,6 +55,23 @@ async def list_volume_views(context: ApiContext, app: str = "", *, measure: bool
             for (key, id), state in sorted(states.items())
         ]
     return views
+
+
+async def read_volume_sizes(context: ApiContext, *, measure: bool = True) -> dict[tuple[str, str, str], int | None]:
+    """Return all volumes by (application, key, provider), each with its size in bytes if that was measured."""
+    store = context.store
+    active = [s.info for s in await store.providers.list_states() if s.status == "active" and not s.is_advertised]
+    # These keep this node's owner label, and would seem orphaned while their adopter uses them.
+    adopted = {entry.claim.app for entry in await store.controls.list() if entry.is_origin and entry.claim.is_adopted}
+    sizes: dict[tuple[str, str, str], int | None] = {
+        (record.app, record.key, record.provider_id): None for record in await store.volumes.list()
+    }
+    listings = await asyncio.gather(*(_read_provider(context, info.id, measure) for info in active))
+    for info, found in zip(active, listings, strict=True):
+        sizes |= {
+            volume: size for volume, size in found.items() if info.adopted_origin_id or volume[0] not in adopted
+        }
+    return sizes
 
 
 async def _read_provider(

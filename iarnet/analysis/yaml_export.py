@@ -23,10 +23,10 @@ def export_iarnet_yaml(analysis: Analysis, overrides: AppOverrides) -> tuple[str
 
     `analysis` has the `overrides` applied, and names its generated secrets relative to the application. The text has
     no secret values and no application variables. Generated Dockerfiles and connection URLs with a password are left
-    out, because the analysis derives them again.
+    out, because the analysis derives them again. `compare_export` tells whether it does.
     """
     components = {c.name: _export_component(c, analysis, overrides) for c in analysis.components}
-    notes = (*(note for c in analysis.components for note in _list_omissions(c)), *_list_removals(overrides))
+    notes = tuple(note for c in analysis.components for note in _list_omissions(c))
     return yaml.safe_dump({"components": components}, sort_keys=False, allow_unicode=True, width=10_000), notes
 
 
@@ -174,10 +174,3 @@ def _list_omissions(component: Component) -> Iterator[str]:
             f"iarnet.yaml cannot express these settings of {component.name}: {'; '.join(found)}. "
             "Keep the file or the override that sets them."
         )
-
-
-def _list_removals(overrides: AppOverrides) -> Iterator[str]:
-    for key, value in overrides.values.items():
-        field = key.partition(".")[2]
-        if field == "remove" or (field.startswith("needs.") and value == "none"):
-            yield f"Keep the override {key}={value}: the analysis adds what it detects in the code again."

@@ -1,13 +1,17 @@
 """The repository analyzer interface, implemented by the built-in analyzer and by the client for external ones."""
 
 import hashlib
-from collections.abc import Mapping
+from collections.abc import Awaitable, Callable, Mapping
 from functools import cache
 from pathlib import Path
 from typing import Protocol
 
 import iarnet.analysis
 from iarnet.models.analysis import Analysis
+from iarnet.models.source import SourceSnapshot
+
+ManifestAnalyzer = Callable[[SourceSnapshot, str, Mapping[str, str]], Awaitable[Analysis]]
+"""Analyzes a commit with the text of an uncommitted `iarnet.yaml` and the application variables."""
 
 
 class Analyzer(Protocol):

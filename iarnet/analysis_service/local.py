@@ -4,7 +4,9 @@ import asyncio
 from collections.abc import Mapping
 from typing import Protocol
 
+from iarnet.analysis.overlay_source_tree import OverlaySourceTree
 from iarnet.models.analysis import Analysis
+from iarnet.models.source import SourceSnapshot
 from iarnet.sources.base import SourceStore, SourceTree
 
 
@@ -28,3 +30,11 @@ class BuiltInAnalyzer:
         root = await self._sources.tree(app, tree)
         subtree = root.subtree(subdir) if subdir else root
         return await asyncio.to_thread(self._analyze, subtree, variables=variables)
+
+    async def analyze_with_manifest(
+        self, source: SourceSnapshot, manifest: str, variables: Mapping[str, str]
+    ) -> Analysis:
+        """Analyze a commit as if the text `manifest` were the `iarnet.yaml` in the application's directory."""
+        root, subdir = await self._sources.tree(source.app, source.tree), source.git.subdir
+        tree = OverlaySourceTree(root.subtree(subdir) if subdir else root, {"iarnet.yaml": manifest})
+        return await asyncio.to_thread(self._analyze, tree, variables=variables)

@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from functools import partial
 from pathlib import Path
 
-from iarnet.analysis_service.base import Analyzer
+from iarnet.analysis_service.base import Analyzer, ManifestAnalyzer
 from iarnet.analysis_service.local import BuiltInAnalyzer
 from iarnet.analysis_service.one_off_analyzer import OneOffAnalyzer
 from iarnet.analysis_service.temp_dirs import TempDirectories
@@ -78,6 +78,11 @@ def create_analyzer(settings: Settings, sources: SourceStore) -> Analyzer:
         tls=external.tls.enabled,
         ca_file=external.tls.ca_file,
     )
+
+
+def create_manifest_analyzer(settings: Settings, sources: SourceStore) -> ManifestAnalyzer | None:
+    """Create the analyzer of exported files, or return None if an external analyzer could disagree with it."""
+    return None if settings.analysis.address else BuiltInAnalyzer(sources, run_builtin_analysis).analyze_with_manifest
 
 
 def create_one_off_analyzer(settings: Settings, secrets: SecretStore) -> OneOffAnalyzer:

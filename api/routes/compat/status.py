@@ -24,5 +24,8 @@ async def list_app_statuses(
     context: ContextDep,
     logs: Annotated[int, Query(ge=0, le=50, description="The number of recent events for each application.")] = 5,
 ) -> list[ApplicationStatus]:
-    """Return the status, uptime, usage and health of every application, as last recorded. No provider is called."""
-    return await load_app_statuses(context.store, context.clock(), events_per_app=logs)
+    """Return the status, uptime, usage and health of every application, as last recorded.
+
+    Volumes are measured in the background, at most every 5 minutes. Storage is absent until that has finished.
+    """
+    return await load_app_statuses(context, events_per_app=logs)

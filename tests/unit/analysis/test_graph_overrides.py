@@ -7,7 +7,9 @@ import pytest
 import yaml
 
 from iarnet.analysis.engine import analyze
+from iarnet.analysis.export_comparison import compare_export
 from iarnet.analysis.in_memory_source_tree import InMemorySourceTree
+from iarnet.analysis.overlay_source_tree import OverlaySourceTree
 from iarnet.analysis.overrides import apply_overrides, validate_override_values
 from iarnet.analysis.yaml_export import export_iarnet_yaml
 from iarnet.errors import InvalidInput
@@ -145,3 +147,27 @@ def test_export_omits_secrets_and_application_variables_and_reports_omissions() 
     assert yaml.safe_load(content)["components"]["web"]["secrets"] == {"TOKEN": None}
     assert len(notes) == 1
     assert "entrypoint" in notes[0]
+
+
+@pytest.mark.parametrize(
+    ("example", "values", "notes"),
+    [
+        ("shop", {"api.replicas": "2", "api.env.MODE": "fast", "mail.add": "example/mail"}, []),
+        ("shop", {"api.replicas": "2", "redis.remove": "true"}, ["keep them: redis.remove."]),
+        ("shop", {"api.needs.redis": "none", "*.env.MODE": "fast"}, ["keep them: *.env.MODE, api.needs.redis."]),
+        ("shop", {"docs.add": "mongo:7", "api.needs.docs": "healthy"}, ["api loses env.MONGODB_URI, env.MONGO_URL."]),
+        ("java-hello", {"api.command": "run"}, ["keep them: api.command.", "api has a different build."]),
+        (
+            "compose-notes",
+            {"db.remove": "true"},
+            ["postgres.remove=true.", *["gains env.DATABASE_URL, needs.postgres."] * 2],
+        ),
+    ],
+)
+def test_export_is_compared_with_its_own_analysis(example: str, values: dict[str, str], notes: list[str]) -> None:
+    tree, overrides = InMemorySourceTree(read_example(example)), AppOverrides(values=values)
+    expected = apply_overrides(analyze(tree), overrides)
+    content, _ = export_iarnet_yaml(expected, overrides)
+    found = compare_export(expected, analyze(OverlaySourceTree(tree, {"iarnet.yaml": content})), overrides)
+    assert len(found) == len(notes), found
+    assert all(note.endswith(end) for note, end in zip(found, notes, strict=True)), found

@@ -54,6 +54,13 @@ async def test_draft_lists_what_a_deployment_would_refuse(
     assert [problem["code"] for problem in (await preview(client, settings))["problems"]] == [code]
 
 
+@pytest.mark.parametrize("route", ["draft", "export"])
+async def test_misspelled_removal_is_refused(client: httpx.AsyncClient, route: str) -> None:
+    problem = (await client.post(f"{SHOP}/{route}", json={"settings": {"wbe.remove": "true"}})).json()
+    assert (problem["code"], problem["where"]) == ("InvalidInput", "wbe.remove")
+    assert "Did you mean 'web'?" in problem["hint"]
+
+
 async def test_draft_lists_required_variables(client: httpx.AsyncClient) -> None:
     catalog = (await client.get("/api/v1/catalog")).json()["services"]
     image = next(service["image"] for service in catalog if service["key"] == "mssql")

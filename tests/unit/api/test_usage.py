@@ -1,8 +1,11 @@
+from dataclasses import replace
 from datetime import timedelta
 
 import pytest
 
-from api.views.app_status import StatusHealthCheck, derive_run_status
+from api.views import measurement_cache
+from api.views.app_status import StatusHealthCheck, derive_run_status, load_app_statuses
+from iarnet.models.component import Volume
 from iarnet.models.resources import MIB, Resources
 from iarnet.models.traffic import Service
 from iarnet.models.usage import InstanceReading, TrafficReading, Usage, UsageReport
@@ -98,7 +101,39 @@ async def test_application_status_has_the_documented_shape(client, shop):
     assert (found["logs"][-1]["level"], found["logs"][-1]["message"]) == ("info", "revision 2 runs")
     assert found["uptime"].endswith("s")
     assert (idle["status"], idle["health"], idle["uptime"], idle["metrics"]) == ("stopped", "unknown", "", {})
-    assert not {"cpu", "memory", "network", "storage"} & idle.keys()
+    assert not {"cpu", "memory", "network"} & idle.keys()
+    assert (idle["storage"], idle["storageBytes"]) == (0, 0)
+
+
+async def test_storage_is_measured_at_intervals_and_never_partly(shop, monkeypatch):
+    provider, clock = shop.providers.get("memory"), ManualClock()
+    context = replace(shop, clock=lambda: clock.now)
+    spec = await shop.store.instances.get_spec(WEB)
+    volumes = (Volume(name="data", path="/data"), Volume(name="logs", path="/logs"))
+    spec = spec.model_copy(
+        update={"name": "iarnet-shop-web-r2-1", "replica": 1, "owner": shop.owner, "volumes": volumes, "ports": ()}
+    )
+    await shop.store.instances.record_intent(spec, "memory")
+    await shop.store.instances.record(await provider.deploy(spec))
+    state = next(s for s in await shop.store.providers.list_states() if s.info.id == "memory")
+    capacity = state.capacity.model_copy(update={"total": Resources(storage_bytes=1000 * MIB)})
+    await shop.store.providers.save_state(state.model_copy(update={"capacity": capacity}))
+    sizes = dict.fromkeys(await provider.measure_volumes(shop.owner), 5 * MIB)
+
+    async def measure_volumes(owner):
+        return dict(sizes)
+
+    async def read_storage():
+        (found,) = await load_app_statuses(context, events_per_app=0)
+        return found.storage_bytes, found.storage
+
+    monkeypatch.setattr(provider, "measure_volumes", measure_volumes)
+    monkeypatch.setattr(measurement_cache, "_WAIT_S", 60)
+    assert await read_storage() == (10 * MIB, 1)
+    sizes.popitem()
+    assert await read_storage() == (10 * MIB, 1)
+    clock.now += measurement_cache.REFRESH_INTERVAL
+    assert await read_storage() == (None, None)
 
 
 async def test_instances_on_an_unreachable_provider_fail(client, shop):

@@ -1951,7 +1951,9 @@ export interface paths {
         };
         /**
          * List the status of all applications
-         * @description Return the status, uptime, usage and health of every application, as last recorded. No provider is called.
+         * @description Return the status, uptime, usage and health of every application, as last recorded.
+         *
+         *     Volumes are measured in the background, at most every 5 minutes. Storage is absent until that has finished.
          */
         get: operations["compatApplicationStatuses"];
         put?: never;
@@ -3389,9 +3391,14 @@ export interface components {
             network: number | null;
             /**
              * Storage
-             * @description percent; no provider measures it continuously
+             * @description percent of the storage of its volumes' providers
              */
             storage: number | null;
+            /**
+             * Storagebytes
+             * @description the size of its volumes, up to 10 minutes ago
+             */
+            storageBytes: number | null;
             metrics: components["schemas"]["StatusMetrics"];
             /**
              * Health
@@ -6141,7 +6148,10 @@ export interface components {
         };
         /**
          * ExportedDraft
-         * @description The text of an `iarnet.yaml`. `notes` name the settings that the format cannot express.
+         * @description The text of an `iarnet.yaml`.
+         *
+         *     `notes` name the settings that the format cannot express, the overrides to keep, and what differs when the commit
+         *     is analyzed with the file. Without notes, the file gives the same components and dependencies.
          */
         ExportedDraft: {
             /**
