@@ -29,6 +29,13 @@ def choose_action(page: Page, name: str, action: str) -> None:
     page.get_by_role("menuitem", name=action).click()
 
 
+@pytest.mark.slow
+def test_own_engine_says_where_to_change_it(page: Page) -> None:
+    page.goto("/ui/resources")
+    choose_action(page, "Docker on this machine", "How to edit")
+    expect(page.get_by_text("“docker” and “resource_limits” in config.yaml")).to_be_in_viewport()
+
+
 def test_unreachable_engine_is_refused_with_its_reason(page: Page, browser_errors: BrowserErrors) -> None:
     browser_errors.allow_status(503, "/api/resources")
     page.goto("/ui/resources")

@@ -18,7 +18,7 @@ import { ProviderUsageChart } from "@/components/chart";
 import { formatDuration } from "@/lib/format";
 import { AmountMeter } from "./AmountMeter";
 import { useT } from "./locales";
-import { describeProblem, type Resource, selectProvider, useRefresh } from "./queries";
+import { describeProblem, isConfigured, type Resource, selectProvider, useRefresh } from "./queries";
 import type { ResourceActions } from "./ResourceTable";
 import { WorkloadList } from "./WorkloadList";
 
@@ -70,6 +70,9 @@ export function ResourcePanel({ resource, onClose, onEdit, onDelete }: ResourceP
       {test.error && <Problem error={test.error} />}
       {test.data && <TestResult id={id} health={test.data} />}
       {resource.problem && test.data?.reachable !== false && <Problem error={describeProblem(resource)} />}
+      {isConfigured(resource) && (
+        <p className="text-xs text-muted">{t("panel.configured", { section: resource.type })}</p>
+      )}
       <PanelSection title={t("panel.capacity")}>
         <div className="grid gap-x-6 gap-y-3 sm:grid-cols-2">
           {(["cpu", "memory", "storage", "gpu"] as const)
@@ -144,7 +147,6 @@ function ResourceFacts({ resource }: { resource: Resource }) {
           </Link>
         </p>
       )}
-      {!resource.node_id && !resource.is_registered && <p className="text-xs text-muted">{t("panel.configured")}</p>}
     </>
   );
 }

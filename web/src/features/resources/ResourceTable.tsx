@@ -16,7 +16,7 @@ import {
 } from "@/components";
 import { AmountMeter } from "./AmountMeter";
 import { useT } from "./locales";
-import { type Resource, useRefresh } from "./queries";
+import { isConfigured, type Resource, useRefresh } from "./queries";
 
 /** What the user can do with one resource. */
 export interface ResourceActions {
@@ -143,6 +143,12 @@ function ResourceRow({ resource, checked, onCheck, onOpen, onEdit, onDelete }: R
             {t("refresh")}
           </MenuItem>
           <CopyCliMenuItem args={["providers", "refresh", id]} />
+          {isConfigured(resource) && (
+            <MenuItem onSelect={() => onOpen(resource)}>
+              <Pencil />
+              {t("howToEdit")}
+            </MenuItem>
+          )}
           {resource.is_registered && (
             <>
               <MenuSeparator />

@@ -57,3 +57,8 @@ async function refreshResource(id: string): Promise<boolean> {
   }
   return false;
 }
+
+/** Return whether the node's configuration defines the resource, so that the console cannot edit it. */
+export function isConfigured(resource: Resource): boolean {
+  return !resource.node_id && !resource.is_registered;
+}

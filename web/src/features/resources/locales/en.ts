@@ -4,6 +4,7 @@ export const en = {
     "The Docker engines, Kubernetes clusters and peers that run your applications. The CLI calls them providers.",
   add: "Add resource",
   edit: "Edit",
+  howToEdit: "How to edit",
   refresh: "Refresh",
   delete: "Delete",
   cancel: "Cancel",
@@ -142,7 +143,8 @@ export const en = {
     architecture: "Architecture",
     created: "Added",
     updated: "Last updated",
-    configured: "This resource comes from the node’s configuration, so it cannot be edited or deleted here.",
+    configured:
+      "The node’s configuration defines this resource. To change it, edit the sections “{{section}}” and “resource_limits” in config.yaml, and restart the node. The command “iarnet config” shows each setting and its source.",
     shared: "A peer shares this resource, so it can be edited only on that node.",
     showPeer: "Show the peer",
   },

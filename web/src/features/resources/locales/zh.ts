@@ -6,6 +6,7 @@ export const zh: Translation<typeof en> = {
   subtitle: "运行应用的 Docker 引擎、集群和对等节点。命令行中称为 provider。",
   add: "添加资源",
   edit: "编辑",
+  howToEdit: "如何编辑",
   refresh: "刷新",
   delete: "删除",
   cancel: "取消",
@@ -139,7 +140,8 @@ export const zh: Translation<typeof en> = {
     architecture: "架构",
     created: "创建时间",
     updated: "最后更新",
-    configured: "此资源来自节点配置，无法在此编辑或删除。",
+    configured:
+      "此资源由节点配置定义。如需修改，请编辑 config.yaml 中的“{{section}}”和“resource_limits”部分，然后重启节点。命令“iarnet config”可显示每项设置及其来源。",
     shared: "此资源由对等节点共享，只能在该节点上编辑。",
     showPeer: "查看节点",
   },
