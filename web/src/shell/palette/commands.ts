@@ -1,6 +1,7 @@
+import { useQuery } from "@tanstack/react-query";
 import { Box, CornerDownRight, Languages, LogOut, Play, Plus, Rocket, RotateCw, Square, SunMoon } from "lucide-react";
 import { useMatch, useNavigate } from "react-router";
-import type { Schemas } from "@/api/client";
+import { api, type Schemas, unwrap } from "@/api/client";
 import { type Action, getRunAction, isActive, isChanging } from "@/features/app/lifecycle";
 import { useT as useAppT } from "@/features/app/locales";
 import { en as appMessages } from "@/features/app/locales/en";
@@ -36,6 +37,12 @@ export function useCommandGroups(search: string, apps: readonly App[], confirm: 
   const appT = useAppT();
   const navigate = useNavigate();
   const current = useMatch("/apps/:app/*")?.params.app;
+  const { data: membership } = useQuery({
+    queryKey: ["peers", "membership"],
+    queryFn: () => unwrap(api.GET("/api/v1/network")),
+  });
+  // Only an admin node of a network issues join tokens.
+  const shortcuts = SHORTCUTS.filter(({ name }) => name !== "createToken" || membership?.role === "admin");
   const subjects = [
     ...apps.filter(({ name }) => name === current),
     ...apps.filter(({ name }) => search.trim() && name !== current),
@@ -67,7 +74,7 @@ export function useCommandGroups(search: string, apps: readonly App[], confirm: 
           run: () => confirm({ action, app: app.name }),
         })),
       ),
-      ...SHORTCUTS.map(({ name, to }) => ({
+      ...shortcuts.map(({ name, to }) => ({
         ...link(to),
         id: name,
         label: t(`palette.${name}`),
