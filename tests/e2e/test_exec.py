@@ -84,3 +84,21 @@ def until_seen(terminal: int, end: bytes) -> bytes:
 def test_rejects_unknown_component(shop: NodeProcess, tmp_path: Path) -> None:
     refused = shop.cli("exec", "typed", "absent", "ls")
     assert (refused.code, "no component 'absent'" in refused.err, "components: web" in refused.err) == (4, True, True)
+
+
+@pytest.mark.slow
+def test_selects_an_instance(running: NodeProcess, tmp_path: Path) -> None:
+    source = application(tmp_path / "replicated", worker("web", replicas="2"))
+    running.ok("deploy", source.url, "--name", "replicated")
+    try:
+        (web,) = running.ok("--json", "status", "replicated").json["components"]
+        first, second = (instance["name"] for instance in web["instances"])
+        running.ok("exec", "--instance", second, "replicated", "web", "touch", "/tmp/marker")
+        for options in ((), ("--json",)):  # a WebSocket and a plain request
+            for name, code in ((first, 1), (second, 0)):
+                command = ("exec", "--instance", name, "replicated", "web", "test", "-e", "/tmp/marker")
+                assert running.cli(*options, *command).code == code
+        refused = running.cli("exec", "--instance", "missing", "replicated", "web", "true").err
+        assert all(text in refused for text in ("[NotFound]", first, second))
+    finally:
+        running.ok("delete", "replicated", "--yes")
