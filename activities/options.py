@@ -97,6 +97,11 @@ WATCH_OPTIONS = _options(10, 0, heartbeat=False, schedule_to_start_s=None)
 # Every node restart counts as an attempt, so the backoff must stay short.
 FOLLOW_PROVIDER_OPTIONS = _options(10 * 365 * 86400, 0, schedule_to_start_s=None, max_backoff_s=0.5)
 FOLLOW_PEERS_OPTIONS = FOLLOW_PROVIDER_OPTIONS
+# The activity enforces the task's own timeout, and waits for as long as its provider or node is down.
+RUN_TASK_OPTIONS: ActivityOptions = {
+    **_options(10 * 365 * 86400, 0, schedule_to_start_s=None, max_backoff_s=2),
+    "heartbeat_timeout": timedelta(seconds=30),
+}
 
 
 class LocalActivityOptions(TypedDict, total=False):
@@ -151,5 +156,5 @@ def build_task_queue(node: str) -> str:
 
 
 def provider_watch_task_queue(node: str) -> str:
-    """Return the task queue for the long-running activities that follow providers and peers on `node`."""
+    """Return the task queue for the long-running activities that follow providers, peers and tasks on `node`."""
     return f"iarnet.node.{node}.watches"

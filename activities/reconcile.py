@@ -35,6 +35,7 @@ from iarnet.models.reconciliation import (
 from iarnet.models.sharing import is_borrowed
 from iarnet.models.volume import VolumeRecord
 from iarnet.models.workflow_io import ChangeRequest
+from iarnet.models.workload import TASK_APP, is_task_app
 from iarnet.monitoring.published_ports import load_entry_providers
 from iarnet.planning.drift import CHANGING_STATUSES, StoreSnapshot, detect_drift
 from iarnet.providers.base import Provider, Providers
@@ -86,6 +87,7 @@ class ReconcileActivities:
         owner: The installation's owner label, which identifies managed resources.
         start_change: Starts a change; returns False if another one is running.
         is_open: Returns whether the workflow with the given ID is running.
+        clean_up_tasks: Has the leftovers of tasks removed from the provider with the given ID.
     """
 
     def __init__(
@@ -99,6 +101,7 @@ class ReconcileActivities:
         *,
         start_change: Callable[[ChangeRequest], Awaitable[bool]],
         is_open: Callable[[str], Awaitable[bool]],
+        clean_up_tasks: Callable[[str], None] = lambda provider_id: None,
     ) -> None:
         self._store = store
         self._providers = providers
@@ -108,6 +111,7 @@ class ReconcileActivities:
         self._clock = clock
         self._start_change = start_change
         self._is_open = is_open
+        self._clean_up_tasks = clean_up_tasks
         self._locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
 
     @activity.defn
@@ -166,6 +170,8 @@ class ReconcileActivities:
         provider = self._providers.get(request.provider_id)
         before = await self._apps()
         resources = await provider.list_managed_objects(self._owner)
+        if not request.dry_run and any(is_task_app(each.app) for each in resources):
+            self._clean_up_tasks(request.provider_id)
         stored = await self._read_store(request.provider_id, before)
         # Read last: an application's entry is stored before its records are deleted.
         adopted = [entry for entry in await self._store.controls.list() if entry.claim.is_adopted]
@@ -174,6 +180,7 @@ class ReconcileActivities:
             foreign = frozenset({*(each.app for each in resources), *stored.apps_here} - own)
         else:
             foreign = frozenset(entry.claim.app for entry in adopted if entry.is_origin)
+        foreign |= {TASK_APP}
         return _PassState(provider, request, stored, {b.id: b for b in resources if b.app not in foreign}, foreign)
 
     async def _read_store(self, provider_id: str, before: dict[str, App]) -> StoreSnapshot:

@@ -26,6 +26,7 @@ from iarnet.secrets.base import SecretStore
 from iarnet.sharing.leases import LeaseService
 from iarnet.sources.base import CodeRepository
 from iarnet.store.base import Store
+from iarnet.tasks.service import TaskService
 
 if TYPE_CHECKING:
     from iarnet.network.membership.service import Membership
@@ -79,6 +80,7 @@ class ApiContext:
     membership: "Membership | None" = None
     leases: LeaseService | None = None
     adoption: AdoptionService | None = None
+    tasks: TaskService | None = None
     gateway: Gateway | None = None
     http_port: int = 80
     https_port: int = 443

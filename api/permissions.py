@@ -28,6 +28,7 @@ _PATH_PARAMETERS: dict[ResourceKind, str] = {
     "route": "route_id",
     "run": "workflow_id",
     "secret": "name",
+    "task": "task_id",
 }
 
 

@@ -98,6 +98,7 @@ from workers.wiring.registries import create_registry_client
 from workers.wiring.relays import NodeRelays
 from workers.wiring.remote_gateways import RemoteGateways, get_gateway_image
 from workers.wiring.sharing import NodeSharing
+from workers.wiring.tasks import NodeTasks
 
 if TYPE_CHECKING:
     from workers.wiring.network import NetworkService
@@ -176,6 +177,8 @@ async def run_node(
         )
         adapters.sharing.client = connected.client
         supervisor = _create_provider_supervisor(settings, adapters, connected.client, role, environment)
+        tasks = _create_tasks(settings, adapters, connected.client)
+        stack.push_async_callback(tasks.janitor.aclose)
         recovery = StaleActivityRecovery(connected.client)
         watches: Sequence[WorkflowExecution] = ()
         if role == "api":
@@ -185,13 +188,13 @@ async def run_node(
             stack.callback(asyncio.create_task(provider_sync).cancel)
         else:
             watches = await _start_workers(
-                stack, settings, role, adapters, supervisor, connected.client, recovery, extra_providers
+                stack, settings, role, adapters, supervisor, tasks, connected.client, recovery, extra_providers
             )
         token = data_directory.read_or_create_token(settings.token_file)
         url = ""
         if role != "worker":
             network = await _start_grpc_services(stack, settings, role, adapters, token)
-            services = _create_api_context(settings, adapters, supervisor, connected, token, network)
+            services = _create_api_context(settings, adapters, supervisor, tasks, connected, token, network)
             url = await stack.enter_async_context(run_api_server(settings, services))
             stack.enter_context(publish_address(settings.address_file, url))
         # Health watches are recovered last: there are many, and they are rarely busy.
@@ -271,6 +274,7 @@ async def _start_workers(
     role: ProcessRole,
     adapters: NodeAdapters,
     supervisor: ProviderSupervisor,
+    tasks: NodeTasks,
     client: Client,
     recovery: StaleActivityRecovery,
     extra_providers: Sequence[Provider],
@@ -286,7 +290,7 @@ async def _start_workers(
     await stack.enter_async_context(supervisor.supervise())
     if role == "node":
         await stack.enter_async_context(adapters.peer_providers.supervise(client))
-    activities = _create_activities(settings, adapters, watch_activities, client)
+    activities = _create_activities(settings, adapters, watch_activities, tasks, client)
     build = settings.temporal.build_id
     pool = pools.create_workers(client, settings.node_name, activities, adapters.secrets, build)
     await stack.enter_async_context(pools.run_workers(pool))
@@ -306,6 +310,7 @@ async def _start_workers(
         stack.callback(asyncio.create_task(run_gossip_restart_loop(client, settings.node_name)).cancel)
     watches = await _recover(settings, role, adapters.store, watch_activities, client, recovery)
     await adapters.sharing.leases.recover()
+    await stack.enter_async_context(run_in_background(tasks.run(), "tasks"))
     return watches
 
 
@@ -458,6 +463,19 @@ async def _create_adapters(stack: AsyncExitStack, settings: Settings, environmen
     )
 
 
+def _create_tasks(settings: Settings, adapters: NodeAdapters, client: Client) -> NodeTasks:
+    return NodeTasks(
+        settings,
+        client,
+        store=adapters.store,
+        providers=adapters.providers,
+        images=adapters.builder,
+        secrets=adapters.secrets,
+        owner=adapters.owner,
+        clock=utc_now,
+    )
+
+
 def _create_provider_supervisor(
     settings: Settings, adapters: NodeAdapters, client: Client, role: ProcessRole, environment: NodeEnvironment
 ) -> ProviderSupervisor:
@@ -512,7 +530,7 @@ def _create_monitor(
 
 
 def _create_activities(
-    settings: Settings, adapters: NodeAdapters, watch_activities: WatchActivities, client: Client
+    settings: Settings, adapters: NodeAdapters, watch_activities: WatchActivities, tasks: NodeTasks, client: Client
 ) -> ActivityGroups:
     store, providers, secrets, sources = adapters.store, adapters.providers, adapters.secrets, adapters.sources
     node = settings.node_name
@@ -561,6 +579,7 @@ def _create_activities(
         utc_now,
         start_change=watch_activities.start_change,
         is_open=partial(is_workflow_running, client),
+        clean_up_tasks=tasks.janitor.schedule_cleanup,
     )
     certificate_activities = CertificateActivities(store, secrets, gateway, adapters.issuers.by_kind, utc_now)
     gossip_activities = GossipActivities(store.peers, client)
@@ -586,6 +605,8 @@ def _create_activities(
             certificate_activities.set_domain_error,
             certificate_activities.delete_certificate_keys,
             gossip_activities.sync_discovered_providers,
+            tasks.activities.submit_task,
+            tasks.activities.stop_task,
         ],
         node_local=[
             source_activities.import_source,
@@ -606,7 +627,7 @@ def _create_activities(
             LeaseActivities(adapters.sharing.leases).check_lease,
             AdoptionActivities(adapters.control.adoption).adopt_app,
         ],
-        watches=[watch_activities.follow_provider, gossip_activities.follow_peers],
+        watches=[watch_activities.follow_provider, gossip_activities.follow_peers, tasks.activities.run_task_attempt],
         builds=[build_activities.build_image],
     )
 
@@ -632,6 +653,7 @@ def _create_api_context(
     settings: Settings,
     adapters: NodeAdapters,
     supervisor: ProviderSupervisor,
+    tasks: NodeTasks,
     connected: client.TemporalConnection,
     token: str,
     network: "NetworkService | None",
@@ -659,6 +681,7 @@ def _create_api_context(
         network=network,
         leases=adapters.sharing.leases if network else None,
         adoption=adapters.control.adoption if network else None,
+        tasks=tasks.service,
         membership=network.membership if network else None,
         gateway=_create_composite_gateway(settings, adapters)
         if settings.gateway.enabled or not supervisor.can_own_providers

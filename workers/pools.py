@@ -77,7 +77,7 @@ def create_workers(
             client,
             task_queue=provider_watch_task_queue(node),
             activities=[*activities.watches],
-            max_concurrent_activities=200,
+            max_concurrent_activities=1200,  # includes the most that `tasks.max_concurrent` allows
             **versioning.unversioned_worker_options(),
             **common | {"graceful_shutdown_timeout": timedelta()},  # a watch never finishes on its own
         ),

@@ -12,6 +12,7 @@ from workflows.lease import Lease
 from workflows.plan_change import PlanChange
 from workflows.provider_watch import ProviderWatch
 from workflows.reconcile import Reconcile
+from workflows.run_task import RunTask
 from workflows.select_providers import SelectProviders
 from workflows.stop_app import StopApp
 
@@ -30,4 +31,5 @@ WORKFLOWS = (
     Reconcile,
     Gossip,
     Lease,
+    RunTask,
 )

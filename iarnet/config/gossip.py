@@ -1,27 +1,13 @@
 """The `gossip` section of the configuration."""
 
-import re
 from dataclasses import replace
-from typing import Annotated, Literal
+from typing import Literal
 
-from pydantic import BeforeValidator, Field
+from pydantic import Field
 
 from iarnet.models.base import Value
 from iarnet.models.gossip import PRESETS, Preset
-
-_UNITS_S = {"ms": 0.001, "s": 1.0, "m": 60.0, None: 1.0}
-
-
-def _parse_duration(value: object) -> object:
-    if isinstance(value, int | float) and not isinstance(value, bool):
-        return value
-    match = re.fullmatch(r"(\d+(?:\.\d+)?)(ms|s|m)?", value, re.ASCII) if isinstance(value, str) else None
-    if not match:
-        raise ValueError("must be a number of seconds, or a duration such as 500ms, 30s or 2m")
-    return float(match[1]) * _UNITS_S[match[2]]
-
-
-Seconds = Annotated[float, BeforeValidator(_parse_duration)]
+from iarnet.models.quantity import Seconds
 
 
 class GossipSettings(Value):

@@ -54,6 +54,7 @@ from iarnet.config.sources import (
     read_env_config_layer,
     read_flag_config_layer,
 )
+from iarnet.config.tasks import TaskSettings
 from iarnet.errors import InvalidConfig
 from iarnet.models.base import Value
 from iarnet.models.quantity import Millis, format_milli_units, format_size
@@ -106,6 +107,7 @@ class Settings(Value):
     discovery: DiscoverySettings = DiscoverySettings()
     network: NetworkSettings = NetworkSettings()
     sharing: SharingSettings = SharingSettings()
+    tasks: TaskSettings = TaskSettings()
     gossip: GossipSettings = GossipSettings()
     temporal: TemporalSettings = TemporalSettings()
     docker: DockerSettings = DockerSettings()

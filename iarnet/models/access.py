@@ -37,6 +37,10 @@ Action = Literal[
     "run.replay",
     "secret.list",
     "secret.write",
+    "task.manage",
+    "task.read",
+    "task.run",
+    "task.run_process",
     "traffic.read",
     "traffic.write",
     "volume.delete",
@@ -45,6 +49,9 @@ Action = Literal[
 """What a request does. `app.deploy` changes the code that runs; `app.operate` stops, starts or scales it.
 
 `code.read` shows source code, which `app.read` does not. `code.write` saves edits; running them needs `app.deploy`.
+
+`task.run_process` is needed in addition to `task.run` for a task that runs directly on a host. It is meant for
+administrators.
 
 `network.invite` creates join tokens, and an admin token hands out the key of the network's CA.
 
@@ -66,6 +73,7 @@ ResourceKind = Literal[
     "route",
     "run",
     "secret",
+    "task",
 ]
 
 

@@ -1,12 +1,12 @@
-"""Notices that the stored state of an application, provider or peer has changed."""
+"""Notices that the stored state of an application, provider, peer or task has changed."""
 
 from typing import Literal, NamedTuple
 
-SubjectKind = Literal["app", "provider", "peer"]
+SubjectKind = Literal["app", "provider", "peer", "task"]
 
 
 class ChangeNotice(NamedTuple):
-    """The subject of a change: an application's name, or a provider's or peer's ID. An empty name stands for any."""
+    """The subject of a change: an application's name, or any other subject's ID. An empty name stands for any."""
 
     kind: SubjectKind
     name: str

@@ -20,6 +20,7 @@ HASHED_FIELDS: Mapping[str, tuple[str, ...]] = {
         "secret_versions",
         "image_volumes",
         "singleton",
+        "workload",
     ),
     "BuildSpec": ("context", "dockerfile", "dockerfile_inline", "target", "args", "overlay"),
     "ContainerOptions": (

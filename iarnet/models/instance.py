@@ -11,6 +11,7 @@ from iarnet.models.hashing import compute_hash
 from iarnet.models.listen_address import HostIp
 from iarnet.models.resources import Resources
 from iarnet.models.volume import build_volume_key, parse_image_volume_key
+from iarnet.models.workload import WorkloadType, is_task_app
 
 
 class PortBinding(Value):
@@ -30,6 +31,7 @@ class InstanceSpec(Value):
     `ServedPort`). `network_size` is the peak number of concurrent instances of the app, including this one.
     `secret_versions` holds the version of each secret by name, so that a rotation changes the hash. `singleton` is
     set only for a platform that replaces instances by itself, which must then never run two at the same time.
+    `workload` tells how to interpret `image` and `command`; only tasks are anything but containers.
     """
 
     name: str = Field(pattern=r"^[a-z0-9][a-z0-9-]{0,120}$")
@@ -59,6 +61,7 @@ class InstanceSpec(Value):
     container: ContainerOptions = ContainerOptions()
     secret_versions: dict[str, str] = {}
     singleton: bool = False
+    workload: WorkloadType = "container"
 
     @property
     def spec_hash(self) -> str:
@@ -77,8 +80,14 @@ class InstanceSpec(Value):
         return key in named or parse_image_volume_key(key) == replica
 
     def is_completed_by(self, instance: "Instance") -> bool:
-        """Return whether this is a job that the instance completed successfully, so it must not run again."""
-        return self.kind == "job" and instance.state == "exited" and instance.exit_code == 0
+        """Return whether the instance must not run again: a job has succeeded, or a task has exited in any way."""
+        is_final = instance.exit_code == 0 or is_task_app(self.app)
+        return self.kind == "job" and instance.state == "exited" and is_final
+
+    @property
+    def cpu_limit_millis(self) -> int:
+        """The most CPU that the instance may use. A task is held to its request, and a component can burst."""
+        return self.resources.cpu_millis if is_task_app(self.app) else self.resources.cpu_limit_millis
 
 
 InstanceState = Literal["pending", "created", "running", "exited", "lost", "removed"]

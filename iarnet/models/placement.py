@@ -3,6 +3,7 @@
 from iarnet.models.base import ComponentName, Value
 from iarnet.models.component import PlacementConstraints
 from iarnet.models.resources import Resources
+from iarnet.models.workload import WorkloadType
 
 
 class PlacementDemand(Value):
@@ -24,6 +25,9 @@ class PlacementDemand(Value):
     component: ComponentName
     resources: Resources
     replicas: int = 1
+    workload: WorkloadType = "container"
+    needs_disk_limit: bool = False
+    needs_task_files: bool = False
     needs_volumes: bool = False
     needs_publish: bool = False
     needs_secrets: bool = False

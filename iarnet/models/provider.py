@@ -8,6 +8,7 @@ from iarnet.models.base import Timestamp, Value, require_number
 from iarnet.models.instance import Instance
 from iarnet.models.resources import Capacity, ProviderLimits, Resources
 from iarnet.models.sharing import split_remote_id
+from iarnet.models.workload import WorkloadType
 
 ProviderType = Literal["docker", "kubernetes", "process", "vm", "peer", "memory"]
 ProviderOrigin = Literal["internal", "external", "discovered"]
@@ -25,6 +26,10 @@ class ProviderCapabilities(Value):
     """The features that a provider supports. The protocols are those of `iarnet.providers.base`.
 
     Attributes:
+        workloads: The kinds of workload that it runs.
+        disk_limit: How a task's disk limit is enforced: by the platform (`native`), by periodic calls of
+            `DiskMeasurement` (`measured`), or not at all (`none`).
+        task_files: It implements `TaskFiles`.
         publish_ports: It implements `HostPorts`.
         image_store: It implements `ImageStore`.
         image_delivery: How the node's images reach it: by `transfer`, through a `registry`, or not at all (`none`)
@@ -42,6 +47,9 @@ class ProviderCapabilities(Value):
         lowest_port: The lowest port that the gateway may bind.
     """
 
+    workloads: tuple[WorkloadType, ...] = ("container",)
+    disk_limit: Literal["none", "measured", "native"] = "none"
+    task_files: bool = False
     volumes: bool = True
     publish_ports: bool = True
     gpu: bool = False

@@ -7,6 +7,8 @@ from pydantic import BeforeValidator
 
 _SIZE = re.compile(r"(\d+(?:\.\d+)?)\s*([kmgtp]?)(i?)b?", re.IGNORECASE | re.ASCII)
 _NUMBER = re.compile(r"(\d+(?:\.\d+)?)(m?)", re.ASCII)
+_DURATION = re.compile(r"(\d{1,15}(?:\.\d+)?)(ms|s|m|h|d)?", re.ASCII)
+_UNITS_S = {"ms": 0.001, "s": 1.0, "m": 60.0, "h": 3600.0, "d": 86400.0, None: 1.0}
 _MAX_INT64 = 2**63 - 1
 
 
@@ -39,6 +41,19 @@ def parse_milli_units(value: object) -> int:
     if isinstance(value, bool) or not match:
         raise ValueError("must be a number such as 8, 0.5 or 250m")
     return _scale(float(match[1]) if "." in match[1] else int(match[1]), 1 if match[2] else 1000)
+
+
+def parse_duration(value: object) -> float:
+    """Parse a number of seconds, or text with the unit `ms`, `s`, `m`, `h` or `d`, into seconds.
+
+    Raises:
+        ValueError: The value is malformed.
+    """
+    if isinstance(value, int | float) and not isinstance(value, bool):
+        return value
+    if not (match := _DURATION.fullmatch(value) if isinstance(value, str) else None):
+        raise ValueError("must be a number of seconds, or a duration such as 500ms, 30s or 2m")
+    return float(match[1]) * _UNITS_S[match[2]]
 
 
 def format_size(size: int) -> str:
@@ -82,3 +97,6 @@ SizeBytes = Annotated[int, BeforeValidator(parse_size)]
 
 Millis = Annotated[int, BeforeValidator(_coerce_millis)]
 """Thousandths of a core or device, given as an integer or as text for `parse_milli_units`."""
+
+Seconds = Annotated[float, BeforeValidator(parse_duration)]
+"""A duration in seconds, given as a number or as text for `parse_duration`."""

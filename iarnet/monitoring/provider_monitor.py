@@ -17,6 +17,7 @@ from iarnet.models.activity_io import ProviderEventBatch
 from iarnet.models.instance import Instance
 from iarnet.models.provider import ProviderEvent, ProviderEventKind, ProviderHealth, ProviderState, ProviderStatus
 from iarnet.models.resources import Capacity, ProviderLimits, Resources
+from iarnet.models.workload import is_task_app
 from iarnet.monitoring.liveness import LivenessProber
 from iarnet.monitoring.platform_restarts import PlatformRestartReporter
 from iarnet.monitoring.usage_recorder import ProviderUsageRecorder
@@ -199,6 +200,8 @@ class ProviderMonitor:
 
     async def _consume_events(self) -> None:
         async for event in self.provider.events(self._owner):
+            if is_task_app(event.instance.app):  # its workflow follows it
+                continue
             if self.provider.info.node_id and not await self._is_recorded(event.instance):
                 continue
             if not self.provider.info.node_id and self._is_adopted(event.instance.app):

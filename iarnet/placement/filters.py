@@ -17,6 +17,14 @@ from iarnet.placement.capacity import (
 PlacementFilter = Callable[[Sequence[PlacementDemand], ProviderState], str | None]
 
 
+def filter_by_workload(demands: Sequence[PlacementDemand], state: ProviderState) -> str | None:
+    """Reject a provider that runs another kind of workload."""
+    for demand in demands:
+        if demand.workload not in state.info.capabilities.workloads:
+            return f"the provider does not run workloads of type {demand.workload}"
+    return None
+
+
 def filter_by_status(demands: Sequence[PlacementDemand], state: ProviderState) -> str | None:
     """Reject a provider that is not active."""
     if state.status == "active":
@@ -70,6 +78,10 @@ def filter_by_capabilities(demands: Sequence[PlacementDemand], state: ProviderSt
             return f"{demand.component} needs a volume, but the provider does not support volumes"
         if demand.needs_publish and not supported.publish_ports:
             return f"{demand.component} publishes a port, but the provider cannot publish ports"
+        if demand.needs_disk_limit and supported.disk_limit == "none":
+            return f"{demand.component} has a disk limit, which the provider cannot enforce"
+        if demand.needs_task_files and not supported.task_files:
+            return f"{demand.component} has input or output files, which the provider cannot transfer"
         known = demand.container_options if supported.container_options is None else supported.container_options
         if unsupported := [name for name in demand.container_options if name not in known]:
             return f"{demand.component} sets {', '.join(unsupported)}, which the provider does not support"
@@ -208,6 +220,7 @@ def _total_demand(demand: PlacementDemand, kind: str) -> int:
 
 
 PLACEMENT_FILTERS: tuple[tuple[str, PlacementFilter], ...] = (
+    ("workload", filter_by_workload),
     ("status", filter_by_status),
     ("pinned", filter_by_pinned_provider),
     ("provider", filter_by_provider_id),

@@ -442,6 +442,36 @@ class PortInspection(Protocol):
         ...
 
 
+class DiskMeasurement(Protocol):
+    """The disk usage of instances. Declared by `capabilities.disk_limit="measured"`."""
+
+    async def measure_disk(self, name: str) -> int:
+        """Return the bytes that an instance has written and not deleted, without its image. Raises `NotFound`."""
+        ...
+
+
+class TaskFiles(Protocol):
+    """The input and output files of a task's instance. Declared by `capabilities.task_files`.
+
+    The instance finds the two directories in `IARNET_INPUT_DIR` and `IARNET_OUTPUT_DIR`, which the provider sets.
+    """
+
+    async def stage_files(self, spec: InstanceSpec, inputs: IO[bytes]) -> None:
+        """Prepare both directories before `deploy`, without starting anything. `remove` deletes them.
+
+        Args:
+            spec: The spec that `deploy` will get.
+            inputs: A seekable, uncompressed tar archive with relative names, which may be empty.
+        """
+
+    def export_outputs(self, name: str) -> AsyncGenerator[bytes, None]:
+        """Stream the output directory of an exited instance as a tar archive with relative names.
+
+        Its content is untrusted. Symbolic links are never followed. Raises `NotFound`.
+        """
+        ...
+
+
 class ContainerProvider(Provider, ImageStore, HostPorts, AppNetworks, Exec, PortInspection, Protocol):
     """A provider that implements every optional protocol, as a container engine does."""
 

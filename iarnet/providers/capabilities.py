@@ -11,6 +11,7 @@ from iarnet.providers.base import (
     AccessCheck,
     AppNetworks,
     BuildEngines,
+    DiskMeasurement,
     Exec,
     HostPorts,
     ImageCatalog,
@@ -53,6 +54,11 @@ def get_image_store(provider: Provider) -> ImageStore | None:
 def get_port_inspection(provider: Provider) -> PortInspection | None:
     """Return the provider's port inspection, or None if it has none."""
     return cast(PortInspection, provider) if provider.info.capabilities.port_inspection else None
+
+
+def get_disk_measurement(provider: Provider) -> DiskMeasurement | None:
+    """Return the provider's disk measurement, or None if it has none or needs none."""
+    return cast(DiskMeasurement, provider) if provider.info.capabilities.disk_limit == "measured" else None
 
 
 def require_host_ports(provider: Provider) -> HostPorts:

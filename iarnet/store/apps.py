@@ -10,6 +10,7 @@ from iarnet.errors import AlreadyExists, InvalidInput, NotFound, StaleEpoch
 from iarnet.models.app import App, AppOverrides, AppStatus
 from iarnet.models.control import ControlEntry
 from iarnet.models.source import GitSource
+from iarnet.models.workload import is_task_app
 from iarnet.store.base import Clock
 from iarnet.store.database import Database
 from iarnet.store.statements import delete_rows, select_rows
@@ -100,6 +101,8 @@ def create_app(
         AlreadyExists: The name belongs to an app from another repository, or to one that another node has adopted.
         InvalidInput: The name is invalid.
     """
+    if is_task_app(name):
+        raise InvalidInput(f"The name {name} is reserved for tasks.", where="name", hint="Choose another name.")
     if app := find_app(connection, name):
         return _require_same_repository(app, git)
     if (yielded := _find_yielded(connection, name)) and yielded.is_origin:

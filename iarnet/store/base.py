@@ -5,7 +5,7 @@ Methods that write data of an app raise `NotFound` if the app was deleted.
 """
 
 import sys
-from collections.abc import AsyncGenerator, Callable, Collection, Sequence
+from collections.abc import AsyncGenerator, Callable, Collection, Mapping, Sequence
 from datetime import datetime, timedelta
 from typing import Protocol
 
@@ -27,6 +27,7 @@ from iarnet.models.provider import ProviderRegistration, ProviderState
 from iarnet.models.resources import Resources
 from iarnet.models.sharing import PeerLease, Scope
 from iarnet.models.source import GitSource, SourceSnapshot
+from iarnet.models.task import Task, TaskLogLine, TaskState
 from iarnet.models.traffic import Endpoint, EndpointState, Route, Service
 from iarnet.models.usage import UsagePoint, UsageReport
 from iarnet.models.volume import VolumeRecord
@@ -715,6 +716,81 @@ class InstallationRepository(Protocol):
         ...
 
 
+class TaskRepository(Protocol):
+    """Storage of tasks. A task holds a lease in the ledger exactly while it has an active attempt."""
+
+    async def submit(self, tasks: Sequence[Task]) -> list[Task]:
+        """Insert queued tasks, blocked or skipped as their dependencies require. Return existing ones unchanged.
+
+        Raises:
+            AlreadyExists: A task exists with another fingerprint.
+            NotFound: A dependency does not exist.
+        """
+        ...
+
+    async def get(self, task_id: str) -> Task:
+        """Return a task, or raise `NotFound`."""
+        ...
+
+    async def list_tasks(
+        self, states: Collection[TaskState] = (), limit: int | None = None, before: str | None = None
+    ) -> list[Task]:
+        """Return the tasks in any of `states`, newest first. Raises `NotFound` unless the task `before` exists."""
+        ...
+
+    async def count_states(self) -> dict[TaskState, int]:
+        """Return the number of tasks in each state that has any."""
+        ...
+
+    async def assign(self, task_id: str, provider: ProviderState, max_active: int) -> bool:
+        """Begin an attempt and reserve its capacity. Return False if the task is not queued or has no slot.
+
+        Raises:
+            InsufficientCapacity: The provider's ledger has no room.
+        """
+        ...
+
+    async def update(self, task_id: str, change: Callable[[Task], Task]) -> Task:
+        """Apply a pure function to a task, and return the result. Raises `NotFound`.
+
+        The same transaction releases the lease of an attempt that has ended, and unblocks or skips dependents.
+        """
+        ...
+
+    async def set_messages(self, messages: Mapping[str, str]) -> None:
+        """Store why tasks wait, by ID, for those that are still queued."""
+
+    async def delete(self, task_id: str) -> Task:
+        """Delete a task with its log, and return it. Raises `NotFound`, or `Conflict` if it has not finished."""
+        ...
+
+    async def delete_finished(self, before: datetime) -> list[Task]:
+        """Delete some of the tasks that finished before a time, and return them."""
+        ...
+
+    async def list_notices(self, limit: int) -> list[tuple[Task, int]]:
+        """Return the tasks whose workflow has missed a change, each with a receipt. Those that hold capacity lead."""
+        ...
+
+    async def clear_notices(self, receipts: Mapping[str, int]) -> None:
+        """Record that workflows have been notified, unless their tasks have changed again."""
+
+
+class TaskLogRepository(Protocol):
+    """Storage of the output of tasks."""
+
+    async def append(self, task_id: str, lines: Sequence[TaskLogLine], max_bytes: int) -> None:
+        """Add lines, and drop those that are more than `max_bytes` before the end."""
+
+    async def read(self, task_id: str, after: int, limit: int) -> list[TaskLogLine]:
+        """Return the first lines whose offset is greater than `after`."""
+        ...
+
+    async def read_tail(self, task_id: str, count: int) -> list[TaskLogLine]:
+        """Return the last lines, oldest first."""
+        ...
+
+
 class Store(Protocol):
     """The repositories of one database."""
 
@@ -761,6 +837,14 @@ class Store(Protocol):
     @property
     def ledger(self) -> ResourceLedger:
         """Resource leases and host port claims."""
+
+    @property
+    def tasks(self) -> TaskRepository:
+        """Tasks and their queue."""
+
+    @property
+    def task_logs(self) -> TaskLogRepository:
+        """The output of tasks."""
 
     @property
     def peer_leases(self) -> PeerLeaseRepository:

@@ -52,7 +52,7 @@ class SqlResourceLedger:
             return
         now = self._clock()
         await self._database.write_serializable(
-            lambda connection: _reserve(connection, requested, limits, cpu_limited, now)
+            lambda connection: reserve_leases(connection, requested, limits, cpu_limited, now)
         )
 
     async def activate(self, lease_id: str) -> None:
@@ -131,13 +131,14 @@ def release_leases(connection: Connection, lease_ids: Collection[str]) -> None:
     connection.execute(_RELEASE, {"ids": lease_ids})
 
 
-def _reserve(
+def reserve_leases(
     connection: Connection,
     requested: dict[str, Lease],
     limits: dict[str, Resources],
     cpu_limited: Collection[str],
     now: datetime,
 ) -> None:
+    """Write leases, by ID, in the caller's serializable transaction. See `ResourceLedger.reserve`."""
     provider_ids = sorted({lease.provider_id for lease in requested.values()})
     connection.execute(_EXPIRE, {"providers": provider_ids, "now": now})
     held = {row.id: _row_to_lease(row) for row in connection.execute(_HELD, {"ids": requested, "now": now})}

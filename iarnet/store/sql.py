@@ -20,6 +20,8 @@ from iarnet.store.peers import SqlPeerRepository
 from iarnet.store.providers import SqlProviderRepository
 from iarnet.store.revisions import SqlRevisionRepository
 from iarnet.store.secrets import SqlSecretRepository
+from iarnet.store.task_logs import SqlTaskLogRepository
+from iarnet.store.tasks import SqlTaskRepository
 from iarnet.store.traffic import SqlTrafficRepository
 from iarnet.store.usage import SqlUsageRepository
 from iarnet.store.volumes import SqlVolumeRepository
@@ -41,6 +43,8 @@ class SqlStore:
         self.providers = SqlProviderRepository(database, clock)
         self.peers = SqlPeerRepository(database, clock)
         self.ledger = SqlResourceLedger(database, clock)
+        self.tasks = SqlTaskRepository(database, clock)
+        self.task_logs = SqlTaskLogRepository(database)
         self.peer_leases = SqlPeerLeaseRepository(database)
         self.controls = SqlControlRepository(database, clock)
         self.traffic = SqlTrafficRepository(database)

@@ -32,6 +32,7 @@ from iarnet.models.plan import Plan
 from iarnet.models.provider import ProviderRegistration, ProviderState
 from iarnet.models.sharing import PeerLease
 from iarnet.models.source import GitSource, SourceSnapshot
+from iarnet.models.task import Task, TaskLogLine
 from iarnet.models.traffic import Endpoint, Route, Service
 from iarnet.models.usage import METRICS, UsageReport
 from iarnet.models.workflow_io import ChangeRequest
@@ -421,4 +422,33 @@ discovered_providers = Table(
     Column("peer_id", Text, primary_key=True),
     Column("position", Integer, primary_key=True, autoincrement=False),
     Column("provider", JsonDocument(AdvertisedProvider), nullable=False),
+)
+
+# `notice` is above zero while the task's workflow has to be told of a change. It counts such changes.
+tasks = Table(
+    "tasks",
+    metadata,
+    Column("number", BigInteger().with_variant(Integer, "sqlite"), primary_key=True),
+    Column("id", Text, nullable=False, unique=True),
+    Column("state", Text, nullable=False, index=True),
+    Column("notice", Integer, nullable=False, index=True),
+    Column("finished_at", UtcDateTime),
+    Column("task", JsonDocument(Task), nullable=False),
+    sqlite_autoincrement=True,
+)
+
+# A row exists until its dependency has finished.
+task_dependencies = Table(
+    "task_dependencies",
+    metadata,
+    Column("task_id", Text, ForeignKey("tasks.id", ondelete="CASCADE"), primary_key=True),
+    Column("dependency_id", Text, primary_key=True, index=True),
+)
+
+task_logs = Table(
+    "task_logs",
+    metadata,
+    Column("task_id", Text, ForeignKey("tasks.id", ondelete="CASCADE"), primary_key=True),
+    Column("end_offset", BigInteger, primary_key=True, autoincrement=False),
+    Column("line", JsonDocument(TaskLogLine), nullable=False),
 )

@@ -179,7 +179,7 @@ def _host_config(
         # The request is the container's share under contention; on an idle host it may burst to a full core. With a
         # hard limit at the default quarter core, a database took 4.5 s to start instead of 1.8 s.
         "CpuShares": max(2, spec.resources.cpu_millis * 1024 // 1000),
-        "NanoCpus": spec.resources.cpu_limit_millis * 1_000_000,
+        "NanoCpus": spec.cpu_limit_millis * 1_000_000,
         "DeviceRequests": _gpu_requests(spec.resources.gpu_millis),
         "RestartPolicy": {"Name": "no"},
         "LogConfig": _LOG_CONFIG,

@@ -176,7 +176,7 @@ def _build_resources(spec: InstanceSpec, gpu_resource: str) -> Object:
     # As on Docker, the request is the share under contention, and an instance may burst to a full core.
     return {
         "requests": {"cpu": f"{resources.cpu_millis}m", **both},
-        "limits": {"cpu": f"{resources.cpu_limit_millis}m", **both},
+        "limits": {"cpu": f"{spec.cpu_limit_millis}m", **both},
     }
 
 

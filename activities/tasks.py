@@ -1,0 +1,94 @@
+"""The activities of the `RunTask` workflow, and the client that notifies it."""
+
+import asyncio
+from datetime import timedelta
+
+from temporalio import activity
+from temporalio.client import Client
+from temporalio.service import RPCError
+
+from activities.options import SHARED_TASK_QUEUE, WORKFLOW_TASK_TIMEOUT
+from iarnet.errors import NotFound, ProviderUnavailable, Unauthorized
+from iarnet.models.access import ACTOR_MEMO_KEY
+from iarnet.models.task import RunTaskRequest, SubmitTaskInput, Task, TaskNotice, TaskResult
+from iarnet.tasks.runner import TaskRunner
+from iarnet.tasks.service import TaskService
+
+# Rare, because a hundred tasks may run at once, and a request to stop arrives through the store.
+_HEARTBEAT_INTERVAL_S = 10.0
+_RPC_TIMEOUT = timedelta(seconds=30)
+
+
+class TemporalTaskWorkflows:
+    """Implements `TaskWorkflows`."""
+
+    def __init__(self, client: Client) -> None:
+        self._client = client
+
+    async def notify(self, task: Task, notice: TaskNotice) -> None:
+        """Signal the workflow with a signal-with-start."""
+        try:
+            await self._client.start_workflow(
+                "RunTask",
+                RunTaskRequest(id=task.id),
+                id=task.workflow_id,
+                task_queue=SHARED_TASK_QUEUE,
+                start_signal="changed",
+                start_signal_args=[notice],
+                static_summary=f"run the {task.spec.type} task {task.spec.name or task.id}",
+                task_timeout=WORKFLOW_TASK_TIMEOUT,
+                memo={ACTOR_MEMO_KEY: task.actor},
+                rpc_timeout=_RPC_TIMEOUT,
+            )
+        except RPCError as error:
+            raise _build_unavailable_error(error) from error
+
+    async def list_open(self) -> set[str]:
+        """Query Temporal's visibility store."""
+        query = 'ExecutionStatus = "Running" AND WorkflowType = "RunTask"'
+        try:
+            return {run.id async for run in self._client.list_workflows(query, rpc_timeout=_RPC_TIMEOUT)}
+        except RPCError as error:
+            raise _build_unavailable_error(error) from error
+
+
+class TaskActivities:
+    """Activities on tasks."""
+
+    def __init__(self, service: TaskService, runner: TaskRunner) -> None:
+        self._service = service
+        self._runner = runner
+
+    @activity.defn
+    async def submit_task(self, request: SubmitTaskInput) -> None:
+        """Queue the task of a workflow that was started directly in Temporal."""
+        if request.is_reset:
+            raise Unauthorized("A reset does not run a task again.", where=request.id, hint="Submit a new task.")
+        await self._service.submit_with_id(request.id, request.spec, request.actor)
+
+    @activity.defn
+    async def stop_task(self, task_id: str) -> None:
+        """Request that a task stops."""
+        await self._service.stop(task_id)
+
+    @activity.defn
+    async def run_task_attempt(self, task_id: str) -> TaskResult:
+        """Run the task's active attempt, if it has one, and return the task's state."""
+        heartbeats = asyncio.create_task(_send_heartbeats())
+        try:
+            task = await self._runner.run_attempt(task_id)
+        except NotFound:  # it has finished and was removed
+            return TaskResult(state="stopped", is_finished=True)
+        finally:
+            heartbeats.cancel()
+        return TaskResult(state=task.state, is_finished=task.is_finished, exit_code=task.exit_code, error=task.error)
+
+
+async def _send_heartbeats() -> None:
+    while True:
+        await asyncio.sleep(_HEARTBEAT_INTERVAL_S)
+        activity.heartbeat()
+
+
+def _build_unavailable_error(error: RPCError) -> ProviderUnavailable:
+    return ProviderUnavailable(f"Temporal does not respond: {error.message}", hint="Run `iarnet doctor`.")

@@ -1,0 +1,196 @@
+"""Routes that submit, list, stop and remove tasks, and read their output."""
+
+from collections.abc import AsyncIterator
+from typing import Annotated
+
+from fastapi import APIRouter, Body, Depends, Query
+from fastapi.responses import StreamingResponse
+from fastapi.sse import ServerSentEvent
+
+from api.access import authorize
+from api.deps import ContextDep
+from api.errors import error_responses
+from api.permissions import PrincipalDep, require
+from api.streaming.sse import sse_openapi_responses, sse_response
+from iarnet.errors import AlreadyExists, Conflict, DependencyCycle, InsufficientCapacity, InvalidInput, NotFound
+from iarnet.models.access import Principal, Resource
+from iarnet.models.base import Value
+from iarnet.models.task import Task, TaskId, TaskLogLine, TaskState, TaskSubmission
+from iarnet.placement.task_queue import order_queue
+from iarnet.tasks.service import TaskService
+
+router = APIRouter(prefix="/api/v1/tasks", tags=["tasks"])
+
+_MAX_WAIT_S = 60
+_MAX_LINES = 10_000
+_READ = [require("task.read", "task")]
+_MANAGE = [require("task.manage", "task")]
+_EXAMPLE = {"tasks": [{"image": "busybox:stable", "command": ["echo", "hello"]}]}
+
+
+class TaskList(Value):
+    """List of tasks."""
+
+    tasks: list[Task]
+
+
+class TaskPage(TaskList):
+    """A page of tasks. `counts` covers all tasks, by state. Pass `next` as `before` to get the next page."""
+
+    counts: dict[str, int]
+    next: str | None = None
+
+
+class TaskQueue(TaskList):
+    """The queued tasks in the order in which they are served, followed by those that wait for dependencies."""
+
+    active: int
+    max_concurrent: int
+
+
+class TaskLog(Value):
+    """Lines of a task's output, oldest first."""
+
+    lines: list[TaskLogLine]
+
+
+async def _get_task_service(context: ContextDep) -> TaskService:
+    if context.tasks is None:
+        raise Conflict("This process runs no tasks.", where="tasks", hint="Use the API of a node.")
+    return context.tasks
+
+
+TasksDep = Annotated[TaskService, Depends(_get_task_service)]
+
+
+def authorize_submission(principal: Principal, submission: TaskSubmission) -> None:
+    """Raise `Forbidden` if the submission has a process, unless the principal may run programs on a host."""
+    if any(spec.type == "process" for spec in submission.tasks):
+        authorize(principal, "task.run_process", Resource(kind="task"))
+
+
+@router.post(
+    "",
+    operation_id="submitTasks",
+    summary="Submit tasks",
+    status_code=202,
+    responses=error_responses(NotFound, AlreadyExists, InsufficientCapacity, DependencyCycle),
+    dependencies=[require("task.run", "task")],
+)
+async def submit_tasks(
+    submission: Annotated[TaskSubmission, Body(examples=[_EXAMPLE])], tasks: TasksDep, principal: PrincipalDep
+) -> TaskList:
+    """Queue tasks, all or none, and return one for each element of each array. One that can never fit is refused."""
+    authorize_submission(principal, submission)
+    return TaskList(tasks=await tasks.submit(submission, principal.name))
+
+
+@router.get(
+    "", operation_id="listTasks", summary="List tasks", responses=error_responses(NotFound), dependencies=_READ
+)
+async def list_tasks(
+    context: ContextDep,
+    state: Annotated[tuple[TaskState, ...], Query(description="Only tasks in one of these states.")] = (),
+    limit: Annotated[int, Query(ge=1, le=1000)] = 100,
+    before: Annotated[TaskId | None, Query(description="Only tasks that are older than this one.")] = None,
+) -> TaskPage:
+    """Return tasks, newest first."""
+    found = await context.store.tasks.list_tasks(state, limit + 1, before)
+    counts = {str(name): count for name, count in (await context.store.tasks.count_states()).items()}
+    return TaskPage(tasks=found[:limit], counts=counts, next=found[limit - 1].id if len(found) > limit else None)
+
+
+@router.get(
+    "/queue",
+    operation_id="getTaskQueue",
+    summary="Get the queue",
+    responses=error_responses(Conflict),
+    dependencies=_READ,
+)
+async def get_task_queue(context: ContextDep, tasks: TasksDep) -> TaskQueue:
+    """Return the tasks that wait. The `message` of each says why."""
+    store = context.store.tasks
+    queued, blocked = (await store.list_tasks(["queued"]))[::-1], (await store.list_tasks(["blocked"]))[::-1]
+    counts = await store.count_states()
+    return TaskQueue(
+        tasks=[*order_queue(queued), *blocked],
+        active=counts.get("starting", 0) + counts.get("running", 0),
+        max_concurrent=tasks.policy.max_concurrent,
+    )
+
+
+@router.get(
+    "/{task_id}",
+    operation_id="getTask",
+    summary="Get a task",
+    responses=error_responses(NotFound, Conflict),
+    dependencies=_READ,
+)
+async def get_task(
+    task_id: TaskId,
+    tasks: TasksDep,
+    wait_s: Annotated[float, Query(ge=0, le=_MAX_WAIT_S, description="Wait this long for the task to finish.")] = 0,
+) -> Task:
+    """Return a task with its attempts."""
+    return await tasks.wait(task_id, wait_s)
+
+
+@router.post(
+    "/{task_id}/stop",
+    operation_id="stopTask",
+    summary="Stop a task",
+    status_code=202,
+    responses=error_responses(NotFound, Conflict),
+    dependencies=_MANAGE,
+)
+async def stop_task(task_id: TaskId, tasks: TasksDep) -> Task:
+    """End a waiting task, or send a running one SIGTERM and, after its grace period, SIGKILL. It is not retried."""
+    return await tasks.stop(task_id)
+
+
+@router.delete(
+    "/{task_id}",
+    operation_id="removeTask",
+    summary="Remove a task",
+    status_code=204,
+    responses=error_responses(NotFound, Conflict),
+    dependencies=_MANAGE,
+)
+async def remove_task(task_id: TaskId, tasks: TasksDep) -> None:
+    """Delete a finished task with its log, and its instance if that was retained."""
+    await tasks.remove(task_id)
+
+
+@router.get(
+    "/{task_id}/logs",
+    operation_id="getTaskLogs",
+    summary="Get a task's output",
+    response_model=None,
+    responses=sse_openapi_responses("log", "task", json_model=TaskLog) | error_responses(NotFound, Conflict),
+    dependencies=[require("logs.read", "task")],
+)
+async def get_task_logs(
+    task_id: TaskId,
+    context: ContextDep,
+    tasks: TasksDep,
+    after: Annotated[int | None, Query(ge=0, le=2**62, description="Start after the line with this offset.")] = None,
+    tail: Annotated[int | None, Query(ge=1, le=_MAX_LINES, description="Start with the last lines.")] = None,
+    follow: bool = False,
+) -> TaskLog | StreamingResponse:
+    """Return up to 10,000 lines of the retained output.
+
+    With `follow`, stream `log` events, and a `task` event at each change of state, until the task has finished.
+    """
+    if tail and after is not None:
+        raise InvalidInput("`tail` and `after` exclude each other.", where="tail", hint="Pass only one of them.")
+    await context.store.tasks.get(task_id)
+    if tail and len(last := await context.store.task_logs.read_tail(task_id, tail + 1)) > tail:
+        after = last[0].offset
+    if follow:
+        return sse_response(_encode_events(tasks.follow(task_id, after or 0)))
+    return TaskLog(lines=await context.store.task_logs.read(task_id, after or 0, _MAX_LINES))
+
+
+async def _encode_events(items: AsyncIterator[TaskLogLine | Task]) -> AsyncIterator[ServerSentEvent]:
+    async for item in items:
+        yield ServerSentEvent(event="task" if isinstance(item, Task) else "log", data=item)

@@ -1,0 +1,233 @@
+"""Tasks: workloads that run to completion."""
+
+from typing import Annotated, Literal, Self
+
+from pydantic import Field, StringConstraints, model_validator
+
+from iarnet.errors import IarnetError
+from iarnet.models.base import STRICT_NUMBER, ComponentName, StrictBoolean, Timestamp, Value, WorkflowRequest
+from iarnet.models.component import EnvName, PlacementConstraints
+from iarnet.models.container import DEFAULT_STOP_GRACE_PERIOD_S, ContainerPath
+from iarnet.models.resources import MIB, Resources
+from iarnet.models.workload import WorkloadType
+
+MAX_SUBMISSION_SIZE = 1000
+"""The most tasks in one submission, counting each element of an array."""
+MAX_TIMEOUT_S = 365 * 86400
+
+TaskId = Annotated[str, StringConstraints(pattern=r"^[a-z0-9]{1,32}$"), Field(examples=["3f9a1c07be52"])]
+TaskOutcome = Literal["succeeded", "failed", "timed_out", "stopped", "lost"]
+TaskState = Literal["blocked", "queued", "starting", "running", "skipped"] | TaskOutcome
+"""`blocked` waits for dependencies, and `queued` for capacity. `skipped` means that a dependency did not succeed."""
+
+WAITING_STATES: tuple[TaskState, ...] = ("blocked", "queued")
+ACTIVE_STATES: tuple[TaskState, ...] = ("starting", "running")
+
+_Argument = Annotated[str, StringConstraints(pattern=r"^[^\x00]*$", max_length=64 * 1024)]
+_Reference = Annotated[str, StringConstraints(pattern=r"^[^\x00-\x1f]*$", max_length=512)]
+_Amount = Annotated[int, Field(ge=0, le=2**53), STRICT_NUMBER]
+
+
+class TaskResources(Value):
+    """What a task reserves and is limited to, in the units of `Resources`. Zero storage means no disk limit."""
+
+    cpu_millis: Annotated[int, Field(ge=10, le=2**53), STRICT_NUMBER] = 1000
+    memory_bytes: Annotated[int, Field(ge=8 * MIB, le=2**53), STRICT_NUMBER] = 256 * MIB
+    storage_bytes: _Amount = 0
+    gpu_millis: _Amount = 0
+
+    def to_resources(self) -> Resources:
+        """Return the amounts for placement and the ledger."""
+        return Resources(**dict(self))
+
+
+class TaskSpec(Value):
+    """What to run.
+
+    Attributes:
+        name: Names the task in listings, and in `depends_on` of the same submission.
+        image: A container image, or the disk image of a virtual machine. A process has none.
+        command: The argument vector. Empty selects the image's default.
+        secrets: Environment variables whose values are stored secrets, as variable name to secret name.
+        timeout_s: Limit on the run time of each attempt. Zero means none, and null selects `tasks.timeout`.
+        retries: How often a failed attempt is repeated.
+        priority: Higher priorities start first.
+        cleanup: Remove the instance when the task ends, rather than with the task. Null selects `tasks.cleanup`.
+        count: Makes an array of this many tasks, each with its own `IARNET_TASK_INDEX`.
+        depends_on: Tasks that must succeed first: names in the same submission, or IDs.
+    """
+
+    name: ComponentName | None = None
+    type: WorkloadType = "container"
+    image: _Reference = Field(default="", examples=["busybox:stable"])
+    command: tuple[_Argument, ...] = Field(default=(), max_length=1024, examples=[["echo", "hello"]])
+    entrypoint: tuple[_Argument, ...] | None = Field(default=None, max_length=64)
+    env: dict[EnvName, _Argument] = Field(default={}, max_length=256)
+    secrets: dict[EnvName, _Reference] = Field(default={}, max_length=64)
+    working_dir: ContainerPath | None = None
+    user: _Reference | None = None
+    resources: TaskResources = TaskResources()
+    placement: PlacementConstraints = PlacementConstraints()
+    timeout_s: Annotated[float, Field(ge=0, le=MAX_TIMEOUT_S), STRICT_NUMBER] | None = None
+    stop_grace_period_s: Annotated[float, Field(ge=0, le=120), STRICT_NUMBER] = DEFAULT_STOP_GRACE_PERIOD_S
+    retries: Annotated[int, Field(ge=0, le=20), STRICT_NUMBER] = 0
+    priority: Annotated[int, Field(ge=-1000, le=1000), STRICT_NUMBER] = 0
+    cleanup: StrictBoolean | None = None
+    count: Annotated[int, Field(ge=1, le=MAX_SUBMISSION_SIZE), STRICT_NUMBER] = 1
+    depends_on: tuple[ComponentName, ...] = Field(default=(), max_length=64)
+
+    @model_validator(mode="after")
+    def _require_applicable_fields(self) -> Self:
+        if self.type == "process" and not self.command:
+            raise ValueError("a process needs a command")
+        if self.type != "process" and not self.image:
+            raise ValueError(f"a task of type {self.type} needs an image")
+        for name in _INAPPLICABLE_FIELDS[self.type]:
+            if getattr(self, name) != TaskSpec.model_fields[name].default:
+                raise ValueError(f"{name} does not apply to a task of type {self.type}")
+        if self.placement.spread:
+            raise ValueError("placement.spread does not apply to tasks")
+        if both := self.env.keys() & self.secrets.keys():
+            raise ValueError(f"{min(both)} is in both env and secrets")
+        return self
+
+
+_INAPPLICABLE_FIELDS: dict[WorkloadType, tuple[str, ...]] = {
+    "container": (),
+    "process": ("image", "entrypoint", "user", "working_dir"),
+    "vm": ("entrypoint", "user", "working_dir"),
+}
+
+
+class TaskSubmission(Value):
+    """Tasks that are accepted or refused together.
+
+    Repeating a submission with the same `idempotency_key` returns the tasks of the first one, as long as they exist.
+    """
+
+    tasks: tuple[TaskSpec, ...] = Field(min_length=1, max_length=MAX_SUBMISSION_SIZE)
+    idempotency_key: Annotated[str, StringConstraints(pattern=r"^[!-~]{1,200}$")] | None = None
+
+
+class TaskError(Value):
+    """Why an attempt or a task did not succeed. `code` is a stable error code."""
+
+    code: str
+    message: str
+    where: str = ""
+    hint: str = ""
+
+    @classmethod
+    def from_error(cls, error: IarnetError) -> Self:
+        """Describe an exception. The caller redacts secrets."""
+        return cls(code=error.code, message=error.message, where=error.where, hint=error.hint)
+
+
+class TaskAttempt(Value):
+    """One execution of a task on one provider.
+
+    `outcome` is stored as soon as it is decided, before the instance is stopped or removed. With `is_retained`, the
+    instance stays until the task is removed.
+    """
+
+    number: int
+    provider_id: str
+    instance: str
+    assigned_at: Timestamp
+    started_at: Timestamp | None = None
+    finished_at: Timestamp | None = None
+    outcome: TaskOutcome | None = None
+    exit_code: int | None = None
+    error: TaskError | None = None
+    is_retained: bool = False
+
+
+class Task(Value):
+    """A submitted task.
+
+    Attributes:
+        spec: As submitted, with the node's defaults filled in, and without `depends_on`.
+        dependencies: The IDs of the tasks that must succeed first.
+        index: Its position in an array, from 0.
+        fingerprint: A hash of the submission, which detects a reused idempotency key.
+        message: Why it waits, or what currently hinders it.
+        error: Why it did not succeed.
+        exit_code: That of the last attempt, once the task has finished; null if no program exited.
+    """
+
+    id: TaskId
+    spec: TaskSpec
+    dependencies: tuple[str, ...] = ()
+    index: int = 0
+    fingerprint: str = ""
+    actor: str
+    state: TaskState
+    message: str = ""
+    error: TaskError | None = None
+    exit_code: int | None = None
+    is_stop_requested: bool = False
+    attempts: tuple[TaskAttempt, ...] = ()
+    created_at: Timestamp
+    finished_at: Timestamp | None = None
+
+    @property
+    def workflow_id(self) -> str:
+        """The ID of its `RunTask` workflow."""
+        return f"task.{self.id}"
+
+    @property
+    def is_finished(self) -> bool:
+        """Whether its state is final."""
+        return self.state not in (*WAITING_STATES, *ACTIVE_STATES)
+
+    @property
+    def active_attempt(self) -> TaskAttempt | None:
+        """The attempt that holds capacity now."""
+        return self.attempts[-1] if self.state in ACTIVE_STATES else None
+
+    def update_attempt(self, **changes: object) -> "Task":
+        """Return the task with fields of its last attempt replaced."""
+        *earlier, last = self.attempts
+        return self.model_copy(update={"attempts": (*earlier, last.model_copy(update=changes))})
+
+
+class TaskLogLine(Value):
+    """A line of a task's output. `offset` is the size in bytes of the task's log up to and including this line."""
+
+    offset: int
+    attempt: int
+    time: Timestamp
+    stream: Literal["stdout", "stderr"] = "stdout"
+    text: str
+
+
+class RunTaskRequest(WorkflowRequest):
+    """Input of `RunTask`. With `spec`, the workflow submits the task under this ID; otherwise the task must exist."""
+
+    id: TaskId
+    spec: TaskSpec | None = None
+
+
+class SubmitTaskInput(Value):
+    """Input of the activity that submits a task. `is_reset` means that the run is a reset of the original one."""
+
+    id: TaskId
+    spec: TaskSpec
+    actor: str
+    is_reset: bool
+
+
+class TaskNotice(Value):
+    """Tells `RunTask` that its task has changed. `node` has to run its next step; empty while the task waits."""
+
+    node: str = ""
+    message: str = ""
+
+
+class TaskResult(Value):
+    """The state of a task after a step of its workflow."""
+
+    state: TaskState
+    is_finished: bool
+    exit_code: int | None = None
+    error: TaskError | None = None

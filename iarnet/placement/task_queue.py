@@ -1,0 +1,161 @@
+"""The discipline of the task queue: which tasks start now, where, and why the others wait (decision 0140)."""
+
+from collections.abc import Mapping, Sequence
+from typing import NamedTuple
+
+from iarnet.errors import InsufficientCapacity
+from iarnet.models.placement import PlacementDemand, ProviderRejection
+from iarnet.models.provider import ProviderState
+from iarnet.models.quantity import format_milli_units, format_size
+from iarnet.models.resources import Resources
+from iarnet.models.task import Task, TaskSpec
+from iarnet.placement.capacity import add_reservation
+from iarnet.placement.filters import find_provider_rejection
+from iarnet.placement.provider_ranks import Ranking, rank_providers
+
+_POLICY = "fit"
+_EXPLAINED_PROVIDERS = 3
+_BEHIND_OTHERS = "Waiting for capacity, behind tasks that have a higher priority or were submitted earlier."
+
+
+class QueueDecision(NamedTuple):
+    """A task starts on `provider_id`, or waits for the `reason`."""
+
+    task_id: str
+    provider_id: str = ""
+    reason: str = ""
+
+
+def order_queue(tasks: Sequence[Task]) -> list[Task]:
+    """Sort tasks, given in the order of their submission, by priority and then age."""
+    return sorted(tasks, key=lambda task: -task.spec.priority)
+
+
+def build_task_demand(spec: TaskSpec) -> PlacementDemand:
+    """Return what a task requires of its provider."""
+    return PlacementDemand(
+        component="task",
+        resources=spec.resources.to_resources(),
+        workload=spec.type,
+        needs_disk_limit=spec.resources.storage_bytes > 0,
+        needs_secrets=bool(spec.secrets),
+        constraints=spec.placement,
+    )
+
+
+def plan_dispatch(
+    queued: Sequence[Task],
+    active: Sequence[Task],
+    providers: Sequence[ProviderState],
+    max_concurrent: int,
+    refusals: Mapping[str, str],
+) -> list[QueueDecision]:
+    """Decide for each queued task.
+
+    A task that waits keeps later ones off the providers where it will fit once the running tasks have ended, so small
+    tasks cannot starve a large one. They may still start anywhere else.
+
+    Args:
+        queued: The tasks that wait for capacity, in the order of their submission.
+        active: The tasks that hold capacity.
+        providers: All providers, with their reservations.
+        max_concurrent: The most tasks that may be active.
+        refusals: Why a peer has just refused a task for lack of capacity, by provider ID.
+    """
+    states = {state.info.id: state for state in providers}
+    drained = {id: _without_tasks(state, active) for id, state in states.items()}
+    slots, held = max_concurrent - len(active), set[str]()
+    reasons: dict[str, str] = {}
+    decisions: list[QueueDecision] = []
+    for task in order_queue(queued):
+        if slots <= 0:
+            reason = f"Waiting for a slot: the node runs at most {max_concurrent} tasks (tasks.max_concurrent)."
+            decisions.append(QueueDecision(task.id, reason=reason))
+            continue
+        demand = build_task_demand(task.spec)
+        # Free capacity only shrinks during a pass, so a demand that did not fit needs no second look.
+        if reason := reasons.get(key := demand.model_dump_json(), ""):
+            decisions.append(QueueDecision(task.id, reason=reason))
+            continue
+        ranking = rank_providers([demand], states.values(), _POLICY)
+        if chosen := next((id for id in ranking.eligible if id not in held and id not in refusals), ""):
+            states[chosen] = add_reservation(states[chosen], [demand.resources])
+            slots -= 1
+            decisions.append(QueueDecision(task.id, chosen))
+            continue
+        future = {id for id, state in drained.items() if not find_provider_rejection([demand], state)}
+        reason = _BEHIND_OTHERS if future and future <= held else _explain_wait(ranking, refusals)
+        reasons[key] = _BEHIND_OTHERS if future else reason
+        held |= future
+        decisions.append(QueueDecision(task.id, reason=reason))
+    return decisions
+
+
+def require_possible_fit(spec: TaskSpec, providers: Sequence[ProviderState]) -> None:
+    """Raise `InsufficientCapacity` with the nearest fit if no provider could run a task even if it were idle."""
+    demand = build_task_demand(spec)
+    idle = [_make_idle(state) for state in providers]
+    ranking = rank_providers([demand], idle, _POLICY)
+    if ranking.scores:
+        return
+    subject = f"Task {spec.name}" if spec.name else "The task"
+    if too_small := [s for s in idle if ranking.get_rejecting_filter(s.info.id) == "resources"]:
+        nearest = min(too_small, key=lambda state: _measure_shortfall(demand.resources, state))
+        reason = next(r.reason for r in ranking.rejections if r.provider_id == nearest.info.id)
+        raise InsufficientCapacity(
+            f"{subject} can never fit. The nearest fit is {nearest.info.id}, even when it is idle: {reason}.",
+            where="resources",
+            hint=f"Request at most {_describe_room(demand.resources, nearest)}, or add a larger provider.",
+        )
+    detail = _describe_rejections(ranking.closest_rejections) or f"none runs workloads of type {spec.type}"
+    raise InsufficientCapacity(
+        f"{subject} can run on no provider: {detail}.",
+        where="placement",
+        hint="Change the task, or add a provider. See `iarnet providers ls` and `iarnet doctor`.",
+    )
+
+
+def _without_tasks(state: ProviderState, active: Sequence[Task]) -> ProviderState:
+    here = (task for task in active if task.attempts[-1].provider_id == state.info.id)
+    held = sum((task.spec.resources.to_resources() for task in here), Resources())
+    return state.model_copy(update={"reserved": state.reserved.minus(held)})
+
+
+def _make_idle(state: ProviderState) -> ProviderState:
+    capacity = state.capacity.model_copy(update={"used": Resources(), "available": state.capacity.total})
+    machines = tuple(machine.model_copy(update={"requested": {}}) for machine in capacity.machines)
+    idle = {"reserved": Resources(), "managed_usage": Resources(), "status": "active"}
+    return state.model_copy(update=idle | {"capacity": capacity.model_copy(update={"machines": machines})})
+
+
+def _list_shortages(needed: Resources, state: ProviderState) -> list[tuple[str, int, int]]:
+    """Return the kind, the need and the total of each resource of which a provider has too little."""
+    total, unknown = state.capacity.total, state.capacity.unknown
+    return [(k, n, getattr(total, k)) for k, n in needed if k not in unknown and n > getattr(total, k)]
+
+
+def _measure_shortfall(needed: Resources, state: ProviderState) -> float:
+    return sum(1 - total / need for _, need, total in _list_shortages(needed, state))
+
+
+def _describe_room(needed: Resources, state: ProviderState) -> str:
+    amounts = (
+        f"{(format_milli_units if kind.endswith('millis') else format_size)(total)} of {kind.partition('_')[0]}"
+        for kind, _, total in _list_shortages(needed, state)
+    )
+    return " and ".join(amounts) or "what one of its machines has"
+
+
+def _explain_wait(ranking: Ranking, refusals: Mapping[str, str]) -> str:
+    refused = [
+        ProviderRejection(provider_id=id, filter="owner", reason=refusals[id].removesuffix("."))
+        for id in ranking.eligible
+        if id in refusals
+    ]
+    shortages_first = sorted(ranking.closest_rejections, key=lambda rejection: rejection.filter != "resources")
+    return f"Waiting for capacity: {_describe_rejections([*refused, *shortages_first]) or 'there is no provider'}."
+
+
+def _describe_rejections(rejections: Sequence[ProviderRejection]) -> str:
+    relevant = [each for each in rejections if each.filter != "workload"]
+    return "; ".join(f"{each.provider_id}: {each.reason}" for each in relevant[:_EXPLAINED_PROVIDERS])

@@ -1,0 +1,135 @@
+"""State transitions of a task, and the instance and lease of its attempts."""
+
+from datetime import datetime
+
+from iarnet.models.component import EnvVar
+from iarnet.models.container import ContainerOptions
+from iarnet.models.instance import Instance, InstanceSpec
+from iarnet.models.lease import Lease
+from iarnet.models.quantity import format_size
+from iarnet.models.task import Task, TaskAttempt, TaskError, TaskOutcome
+from iarnet.models.workload import TASK_APP, TASK_EPOCH
+
+STOPPED = TaskError(code="Cancelled", message="The task was stopped.")
+
+
+def begin_attempt(task: Task, provider_id: str, now: datetime) -> Task:
+    """Return a queued task with a new attempt on a provider."""
+    number = len(task.attempts) + 1
+    instance = f"iarnet-task-{task.id}-{number}"
+    attempt = TaskAttempt(number=number, provider_id=provider_id, instance=instance, assigned_at=now)
+    return task.model_copy(update={"state": "starting", "message": "", "attempts": (*task.attempts, attempt)})
+
+
+def mark_running(task: Task, started_at: datetime) -> Task:
+    """Return the task after its instance has started."""
+    started = task.update_attempt(started_at=task.attempts[-1].started_at or started_at)
+    return started.model_copy(update={"state": "running", "message": ""})
+
+
+def decide_attempt(task: Task, outcome: TaskOutcome, error: TaskError | None = None) -> Task:
+    """Return the task with the outcome of its attempt. The first decision stands."""
+    return task if task.attempts[-1].outcome else task.update_attempt(outcome=outcome, error=error)
+
+
+def record_exit(task: Task, instance: Instance) -> Task:
+    """Return the task after its instance has exited."""
+    task = task.update_attempt(exit_code=instance.exit_code)
+    if instance.exit_code == 0:
+        return decide_attempt(task, "succeeded")
+    code, hint = "InstanceExited", f"See `iarnet tasks logs {task.id}`."
+    if instance.oom_killed:
+        code, hint = "OutOfMemory", f"Request more than {format_size(task.spec.resources.memory_bytes)} of memory."
+    message = f"The task {instance.exit_description}" + (f": {instance.message}" if instance.message else ".")
+    return decide_attempt(task, "failed", TaskError(code=code, message=message, where=instance.name, hint=hint))
+
+
+def will_retry(task: Task) -> bool:
+    """Return whether another attempt follows the decided one."""
+    failed = task.attempts[-1].outcome not in ("succeeded", "stopped")
+    return failed and not task.is_stop_requested and len(task.attempts) <= task.spec.retries
+
+
+def end_attempt(task: Task, now: datetime, *, is_retained: bool = False) -> Task:
+    """Return the task after its decided attempt: queued for a retry, or finished."""
+    task = task.update_attempt(finished_at=now, is_retained=is_retained)
+    if will_retry(task):
+        return task.model_copy(update={"state": "queued", "message": ""})
+    last = task.attempts[-1]
+    ended = {"state": last.outcome, "error": last.error, "exit_code": last.exit_code, "finished_at": now}
+    return task.model_copy(update=ended | {"message": ""})
+
+
+def withdraw_attempt(task: Task, reason: str, now: datetime) -> Task:
+    """Return the task to the queue because its provider had no room after all. The attempt does not count."""
+    queued = task.model_copy(update={"state": "queued", "message": reason, "attempts": task.attempts[:-1]})
+    return request_stop(queued, now) if task.is_stop_requested else queued
+
+
+def request_stop(task: Task, now: datetime) -> Task:
+    """Return the task after a request to stop it. One that waits ends at once."""
+    if task.is_finished:
+        return task
+    task = task.model_copy(update={"is_stop_requested": True})
+    ended = {"state": "stopped", "error": STOPPED, "message": "", "finished_at": now}
+    return task if task.active_attempt else task.model_copy(update=ended)
+
+
+def skip_task(task: Task, dependency: Task, now: datetime) -> Task:
+    """Return the task after a dependency has finished without success."""
+    error = TaskError(
+        code="DependencyFailed",
+        message=f"Task {dependency.id}, on which this task depends, ended as {dependency.state}.",
+        where=dependency.id,
+        hint="Fix that task, and submit both again.",
+    )
+    return task.model_copy(update={"state": "skipped", "error": error, "message": "", "finished_at": now})
+
+
+def build_task_lease(task: Task) -> Lease:
+    """Return the ledger's entry for the task's last attempt."""
+    attempt = task.attempts[-1]
+    return Lease(
+        id=attempt.instance,
+        provider_id=attempt.provider_id,
+        app=TASK_APP,
+        component=task.id,
+        instance=attempt.instance,
+        resources=task.spec.resources.to_resources(),
+        state="active",
+        epoch=TASK_EPOCH,
+    )
+
+
+def build_task_instance(task: Task, owner: str, network_size: int) -> InstanceSpec:
+    """Return the instance of the task's last attempt. `network_size` is the most tasks that may run beside it."""
+    spec, attempt = task.spec, task.attempts[-1]
+    env = {
+        "IARNET_TASK_ID": task.id,
+        "IARNET_TASK_ATTEMPT": str(attempt.number),
+        "IARNET_TASK_INDEX": str(task.index),
+        "IARNET_TASK_COUNT": str(spec.count),
+    } | spec.env
+    return InstanceSpec(
+        name=attempt.instance,
+        app=TASK_APP,
+        component=task.id,
+        kind="job",
+        workload=spec.type,
+        owner=owner,
+        revision=1,
+        replica=attempt.number,
+        epoch=TASK_EPOCH,
+        image=spec.image,
+        entrypoint=spec.entrypoint,
+        command=spec.command or None,
+        env=(
+            *(EnvVar(name=name, value=value) for name, value in env.items() if name not in spec.secrets),
+            *(EnvVar(name=name, secret=secret) for name, secret in spec.secrets.items()),
+        ),
+        resources=spec.resources.to_resources(),
+        user=spec.user,
+        working_dir=spec.working_dir,
+        network_size=network_size,
+        container=ContainerOptions(stop_grace_period_s=spec.stop_grace_period_s),
+    )

@@ -1,0 +1,200 @@
+"""SQL storage of tasks. A task, its lease and its dependents change in one serializable transaction."""
+
+from collections.abc import Callable, Collection, Mapping, Sequence
+from datetime import datetime
+
+from sqlalchemy import Connection, bindparam, case, delete, func, select, update
+
+from iarnet.errors import AlreadyExists, Conflict, NotFound
+from iarnet.models.provider import ProviderState
+from iarnet.models.task import ACTIVE_STATES, Task, TaskState
+from iarnet.placement.capacity import allocatable_resources, enforced_resources
+from iarnet.planning.task_lifecycle import begin_attempt, build_task_lease, skip_task
+from iarnet.store.base import Clock
+from iarnet.store.database import Database
+from iarnet.store.ledger import release_leases, reserve_leases
+from iarnet.store.statements import delete_rows, select_rows
+from iarnet.store.tables import task_dependencies, tasks
+
+_PRUNE_BATCH = 500
+_BLOCKED = "Waiting for its dependencies to succeed."
+
+_task = tasks.c
+_BY_ID = _task.id == bindparam("task_id")
+_TASKS = select(_task.task)
+_NUMBERS = select(_task.number)
+_COUNTS = select(_task.state, func.count()).group_by(_task.state)
+_ACTIVE_COUNT = select(func.count()).where(_task.state.in_(ACTIVE_STATES))
+_SAVE = update(tasks).where(_BY_ID).values(notice=_task.notice + bindparam("notices"))
+_NOTICES = (
+    select(_task.task, _task.notice)
+    .where(_task.notice > 0)
+    .order_by(case((_task.state.in_(ACTIVE_STATES), 0), else_=1), _task.number)
+)
+_CLEAR_NOTICE = update(tasks).where(_BY_ID, _task.notice == bindparam("receipt")).values(notice=0)
+_DEPENDENTS = select(task_dependencies.c.task_id)
+
+
+class SqlTaskRepository:
+    """SQL implementation of `TaskRepository`."""
+
+    def __init__(self, database: Database, clock: Clock) -> None:
+        self._database = database
+        self._clock = clock
+
+    async def submit(self, tasks: Sequence[Task]) -> list[Task]:
+        """Insert the tasks and their dependencies, all or none."""
+        now = self._clock()
+        return await self._database.write_serializable(lambda connection: _submit(connection, tasks, now))
+
+    async def get(self, task_id: str) -> Task:
+        """Read one task."""
+        return await self._database.read(lambda connection: _require(connection, task_id))
+
+    async def list_tasks(
+        self, states: Collection[TaskState] = (), limit: int | None = None, before: str | None = None
+    ) -> list[Task]:
+        """Read tasks in the reverse order of their submission."""
+
+        def work(connection: Connection) -> list[Task]:
+            query = _TASKS.order_by(_task.number.desc()).limit(limit)
+            if states:
+                query = query.where(_task.state.in_(states))
+            if before is not None:
+                _require(connection, before)
+                query = query.where(_task.number < select_rows(connection, _NUMBERS, id=before).scalar_one())
+            return [*connection.execute(query).scalars()]
+
+        return await self._database.read(work)
+
+    async def count_states(self) -> dict[TaskState, int]:
+        """Count the tasks by state."""
+        return await self._database.read(lambda connection: dict(connection.execute(_COUNTS).tuples().all()))
+
+    async def assign(self, task_id: str, provider: ProviderState, max_active: int) -> bool:
+        """Check the slots and the ledger, and write the attempt and its lease."""
+        now, id = self._clock(), provider.info.id
+        cpu_limited = [id] if "cpu_millis" in enforced_resources(provider) else []
+
+        def work(connection: Connection) -> bool:
+            task = _find(connection, task_id)
+            if not task or task.state != "queued" or connection.execute(_ACTIVE_COUNT).scalar_one() >= max_active:
+                return False
+            assigned = begin_attempt(task, id, now)
+            lease = build_task_lease(assigned)
+            reserve_leases(connection, {lease.id: lease}, {id: allocatable_resources(provider)}, cpu_limited, now)
+            _save(connection, assigned, notify=True)
+            return True
+
+        return await self._database.write_serializable(work)
+
+    async def update(self, task_id: str, change: Callable[[Task], Task]) -> Task:
+        """Read, change and write a task."""
+        now = self._clock()
+
+        def work(connection: Connection) -> Task:
+            before = _require(connection, task_id)
+            if (after := change(before)) == before:
+                return before
+            has_finished = after.is_finished and not before.is_finished
+            # The workflow learns of the end of an attempt from the activity that ran it.
+            _save(connection, after, notify=has_finished and not before.active_attempt)
+            if before.active_attempt and not after.active_attempt:
+                release_leases(connection, [before.active_attempt.instance])
+            if has_finished:
+                _resolve_dependents(connection, after, now)
+            return after
+
+        return await self._database.write_serializable(work)
+
+    async def set_messages(self, messages: Mapping[str, str]) -> None:
+        """Update the messages in one transaction."""
+
+        def work(connection: Connection) -> None:
+            for id, message in messages.items():
+                if (task := _find(connection, id)) and task.state == "queued":
+                    _save(connection, task.model_copy(update={"message": message}), notify=False)
+
+        if messages:
+            await self._database.write_serializable(work)
+
+    async def delete(self, task_id: str) -> Task:
+        """Delete a finished task's row, which its log follows."""
+
+        def work(connection: Connection) -> Task:
+            task = _require(connection, task_id)
+            if not task.is_finished:
+                hint = f"Run `iarnet tasks stop {task_id}` first."
+                raise Conflict(f"Task {task_id} is {task.state}.", where=task_id, hint=hint)
+            delete_rows(connection, tasks, id=task_id)
+            return task
+
+        return await self._database.write_serializable(work)
+
+    async def delete_finished(self, before: datetime) -> list[Task]:
+        """Delete up to 500 tasks."""
+        old = select(_task.id).where(_task.finished_at < before).limit(_PRUNE_BATCH)
+        statement = delete(tasks).where(_task.id.in_(old)).returning(_task.task)
+        return await self._database.write(lambda connection: [*connection.execute(statement).scalars()])
+
+    async def list_notices(self, limit: int) -> list[tuple[Task, int]]:
+        """Read the tasks whose `notice` is set."""
+        return await self._database.read(lambda connection: [*connection.execute(_NOTICES.limit(limit)).tuples()])
+
+    async def clear_notices(self, receipts: Mapping[str, int]) -> None:
+        """Reset `notice` where it still has the value that was read."""
+        if rows := [{"task_id": id, "receipt": receipt} for id, receipt in receipts.items()]:
+            await self._database.write(lambda connection: connection.execute(_CLEAR_NOTICE, rows))
+
+
+def _submit(connection: Connection, submitted: Sequence[Task], now: datetime) -> list[Task]:
+    if existing := [found for task in submitted if (found := _find(connection, task.id))]:
+        if existing[0].fingerprint != submitted[0].fingerprint:
+            raise AlreadyExists(
+                f"The idempotency key was used for a different submission, which includes task {existing[0].id}.",
+                where="idempotency_key",
+                hint="Use a new key, or repeat the first submission exactly.",
+            )
+        return existing
+    own = {task.id for task in submitted}
+    earlier = [_require(connection, id) for id in sorted({id for t in submitted for id in t.dependencies} - own)]
+    blocked = {"state": "blocked", "message": _BLOCKED}
+    stored = [task.model_copy(update=blocked) if task.dependencies else task for task in submitted]
+    connection.execute(tasks.insert(), [{"id": t.id, "state": t.state, "notice": 1, "task": t} for t in stored])
+    if edges := [{"task_id": task.id, "dependency_id": id} for task in stored for id in task.dependencies]:
+        connection.execute(task_dependencies.insert(), edges)
+    for dependency in (each for each in earlier if each.is_finished):
+        _resolve_dependents(connection, dependency, now)
+    return [_require(connection, task.id) for task in stored] if earlier else stored
+
+
+def _resolve_dependents(connection: Connection, finished: Task, now: datetime) -> None:
+    """Queue the tasks that waited only for a successful task, or skip all that depend on an unsuccessful one."""
+    pending = [finished]
+    while pending:
+        dependency = pending.pop()
+        dependents = [*select_rows(connection, _DEPENDENTS, dependency_id=dependency.id).scalars()]
+        delete_rows(connection, task_dependencies, dependency_id=dependency.id)
+        for task in (_require(connection, id) for id in dependents):
+            if task.state != "blocked":
+                continue
+            if dependency.state != "succeeded":
+                pending.append(skip_task(task, dependency, now))
+                _save(connection, pending[-1], notify=True)
+            elif not select_rows(connection, _DEPENDENTS, task_id=task.id).first():
+                _save(connection, task.model_copy(update={"state": "queued", "message": ""}), notify=False)
+
+
+def _save(connection: Connection, task: Task, *, notify: bool) -> None:
+    values = {"state": task.state, "finished_at": task.finished_at, "task": task}
+    connection.execute(_SAVE, values | {"task_id": task.id, "notices": int(notify)})
+
+
+def _find(connection: Connection, task_id: str) -> Task | None:
+    return select_rows(connection, _TASKS, id=task_id).scalar()
+
+
+def _require(connection: Connection, task_id: str) -> Task:
+    if task := _find(connection, task_id):
+        return task
+    raise NotFound(f"Task {task_id!r} not found.", where=task_id, hint="List tasks with `iarnet tasks ls`.")

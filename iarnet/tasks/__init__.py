@@ -1,0 +1,1 @@
+"""Tasks: submission, the queue, and running attempts on providers."""

@@ -1,0 +1,31 @@
+"""The node's policy for tasks, and the interface to their workflows."""
+
+from dataclasses import dataclass
+from typing import Protocol
+
+from iarnet.models.task import Task, TaskNotice
+
+
+@dataclass(frozen=True, kw_only=True)
+class TaskPolicy:
+    """The `tasks` settings, and the node that applies them. `owner` labels its instances."""
+
+    node: str
+    owner: str
+    shares_store: bool
+    max_concurrent: int
+    timeout_s: float
+    cleanup: bool
+    max_log_bytes: int
+    retention_s: float
+
+
+class TaskWorkflows(Protocol):
+    """The `RunTask` workflows. Both methods raise `ProviderUnavailable` if Temporal does not respond."""
+
+    async def notify(self, task: Task, notice: TaskNotice) -> None:
+        """Signal a task's workflow, and start it unless it is running."""
+
+    async def list_open(self) -> set[str]:
+        """Return the IDs of the running workflows. The newest may be missing."""
+        ...

@@ -1,0 +1,90 @@
+"""Removes what tasks leave on providers: surplus instances and volumes, and the shared network once it is idle."""
+
+import asyncio
+from collections import defaultdict
+from contextlib import suppress
+
+import structlog
+
+from iarnet.errors import Conflict, IarnetError, NotFound
+from iarnet.models.reconciliation import ManagedResource
+from iarnet.models.workload import TASK_APP, TASK_EPOCH, is_task_app
+from iarnet.providers.base import Provider, Providers
+from iarnet.store.base import Store
+
+# Tasks often follow each other, and a network or namespace takes a while to create again.
+_IDLE_DELAY_S = 5.0
+
+log = structlog.get_logger()
+
+
+class TaskJanitor:
+    """Cleans up after tasks. Reconciliation repeats a cleanup that a crash or an outage has prevented."""
+
+    def __init__(self, store: Store, providers: Providers, owner: str) -> None:
+        self._store = store
+        self._providers = providers
+        self._owner = owner
+        self._release_locks: defaultdict[str, asyncio.Lock] = defaultdict(asyncio.Lock)
+        self._scheduled: dict[str, asyncio.Task[None]] = {}
+        self._running: set[asyncio.Task[None]] = set()
+
+    async def wait_for_release(self, provider_id: str) -> None:
+        """Wait while a provider's network is being removed. The caller's lease prevents any later removal."""
+        async with self._release_locks[provider_id]:
+            return
+
+    def schedule_cleanup(self, provider_id: str) -> None:
+        """Clean a provider up in a few seconds."""
+        if provider_id not in self._scheduled:
+            cleanup = self._scheduled[provider_id] = asyncio.create_task(self._clean_up_later(provider_id))
+            self._running.add(cleanup)
+            cleanup.add_done_callback(self._running.discard)
+
+    async def clean_up(self, provider: Provider) -> None:
+        """Remove the objects that no task needs. Raises `ProviderError`."""
+        # The provider is read first: an attempt is stored before anything is created for it.
+        objects = [each for each in await provider.list_managed_objects(self._owner) if is_task_app(each.app)]
+        if not objects:
+            return
+        is_needed = False
+        for each in sorted(objects, key=lambda each: each.kind != "instance"):
+            if each.kind == "network":
+                continue
+            if await self._is_needed(each, provider.info.id):
+                is_needed = True
+            else:
+                with suppress(Conflict):  # a volume of an instance that is being removed
+                    await provider.remove_managed_object(each, TASK_EPOCH)
+        async with self._release_locks[provider.info.id]:
+            if is_needed or await self._store.ledger.list_leases(provider.info.id, TASK_APP):
+                return
+            if not await provider.list_instances(self._owner, TASK_APP):
+                await provider.release(TASK_APP, TASK_EPOCH)
+
+    async def aclose(self) -> None:
+        """Cancel the scheduled cleanups."""
+        for cleanup in self._running:
+            cleanup.cancel()
+        await asyncio.gather(*self._running, return_exceptions=True)
+
+    async def _clean_up_later(self, provider_id: str) -> None:
+        await asyncio.sleep(_IDLE_DELAY_S)
+        del self._scheduled[provider_id]
+        try:
+            await self.clean_up(self._providers.get(provider_id))
+        except IarnetError as error:
+            log.warning("cleaning up after tasks failed", provider=provider_id, problem=error.message)
+
+    async def _is_needed(self, resource: ManagedResource, provider_id: str) -> bool:
+        # Instances are named `iarnet-task-{id}-{attempt}`, and volumes `{id}/{volume}`.
+        is_instance = resource.kind == "instance"
+        id = resource.name.removeprefix("iarnet-task-").partition("-" if is_instance else "/")[0]
+        try:
+            task = await self._store.tasks.get(id)
+        except NotFound:
+            return False
+        last = task.attempts[-1] if task.attempts else None
+        if not last or last.provider_id != provider_id or (is_instance and last.instance != resource.name):
+            return False
+        return task.active_attempt is not None or last.is_retained

@@ -1,0 +1,295 @@
+"""Runs one attempt of a task, from its start to its removal.
+
+Each step is stored before the next begins, so a repeated call continues where the interrupted one stopped. An
+instance that has started is never started again.
+"""
+
+import asyncio
+import time
+from collections.abc import Coroutine
+from dataclasses import dataclass
+from datetime import timedelta
+from typing import Any, TypeVar
+from weakref import WeakValueDictionary
+
+from iarnet.errors import (
+    Cancelled,
+    IarnetError,
+    InstanceExited,
+    InsufficientCapacity,
+    NotFound,
+    ProviderUnavailable,
+    StoreUnavailable,
+)
+from iarnet.models.instance import Instance, InstanceSpec
+from iarnet.models.peer_workloads import MAX_NETWORK_SIZE
+from iarnet.models.quantity import format_size
+from iarnet.models.task import Task, TaskError, TaskOutcome
+from iarnet.models.workload import TASK_EPOCH
+from iarnet.planning import task_lifecycle as lifecycle
+from iarnet.providers.base import ImageSource, Provider, Providers
+from iarnet.providers.capabilities import get_disk_measurement, get_image_store, select_image_source
+from iarnet.runtime import fault_injection
+from iarnet.secrets.base import SecretStore
+from iarnet.store.base import Clock, Store
+from iarnet.tasks.base import TaskPolicy
+from iarnet.tasks.dispatcher import TaskDispatcher
+from iarnet.tasks.janitor import TaskJanitor
+from iarnet.tasks.log_collector import TaskLogCollector
+
+T = TypeVar("T")
+
+_TICK_S = 0.5
+_REATTACH_DELAY_S = 0.05
+_INSPECTION_INTERVAL_S = 10.0
+_DISK_INTERVAL_S = 2.0
+_STARTED_STATES = ("running", "exited")
+
+_Verdict = tuple[TaskOutcome, TaskError]
+
+
+@dataclass
+class TaskRunner:
+    """Runs the attempts that are assigned to this node's providers. `images` has the images that the node built."""
+
+    store: Store
+    providers: Providers
+    images: ImageSource
+    secrets: SecretStore
+    dispatcher: TaskDispatcher
+    janitor: TaskJanitor
+    policy: TaskPolicy
+    clock: Clock
+
+    def __post_init__(self) -> None:
+        self._logs = TaskLogCollector(
+            self.store.task_logs, self.secrets.redact, self.policy.max_log_bytes, self.clock
+        )
+        self._locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
+
+    async def run_attempt(self, task_id: str) -> Task:
+        """Run the task's active attempt to its end, if it has one, and return the task.
+
+        Raises:
+            NotFound: The task does not exist.
+            IarnetError: The provider or the store is unavailable, and the call must be repeated.
+        """
+        async with self._locks.setdefault(task_id, asyncio.Lock()):
+            task = await self.store.tasks.get(task_id)
+            if not (attempt := task.active_attempt):
+                return task
+            try:
+                task = await self._run(task, self._get_provider(attempt.provider_id))
+            except ProviderUnavailable as error:
+                task = await self._handle_outage(task_id, error)
+            self.janitor.schedule_cleanup(attempt.provider_id)
+            return task
+
+    def _get_provider(self, provider_id: str) -> Provider:
+        try:
+            return self.providers.get(provider_id)
+        except NotFound:
+            raise ProviderUnavailable(f"Provider {provider_id} is not connected.", where=provider_id) from None
+
+    async def _run(self, task: Task, provider: Provider) -> Task:
+        name = task.attempts[-1].instance
+        try:
+            await self._load_secrets(task)
+            if task.state == "starting" and not task.attempts[-1].outcome:
+                task = await self._start(task, provider)
+            if task.state == "running":
+                task = await self._supervise(task, provider)
+        except (ProviderUnavailable, StoreUnavailable):
+            raise
+        except InsufficientCapacity as error:
+            await provider.remove(name, TASK_EPOCH)
+            self.dispatcher.pause_provider(provider.info.id, error.message)
+            return await self._withdraw(task, f"Waiting for capacity: {error.message}")
+        except Cancelled:
+            task = await self._decide(task, ("stopped", lifecycle.STOPPED))
+        except IarnetError as error:
+            if error.retryable and task.state == "running":
+                raise
+            task = await self._decide(task, ("failed", self._describe_error(error)))
+        fault_injection.crash_if_fault_armed("task.decided")
+        has_exited = task.attempts[-1].exit_code is not None
+        is_retained = has_exited and not task.spec.cleanup and not lifecycle.will_retry(task)
+        if not is_retained:
+            await provider.remove(name, TASK_EPOCH)
+            fault_injection.crash_if_fault_armed("task.removed")
+        return await self._end(task, is_retained=is_retained)
+
+    async def _load_secrets(self, task: Task) -> None:
+        """Read the task's secrets, because a process can redact only those that it has seen."""
+        for name in task.spec.secrets.values():
+            if await self.secrets.get_version(name):
+                await self.secrets.get(name)
+
+    async def _start(self, task: Task, provider: Provider) -> Task:
+        size = self.policy.max_concurrent
+        spec = lifecycle.build_task_instance(
+            task, self.policy.owner, min(size, MAX_NETWORK_SIZE) if provider.info.node_id else size
+        )
+        instance = await provider.inspect(spec.name)
+        if instance is None or instance.state not in _STARTED_STATES:
+            instance = await self._deploy(task, spec, provider)
+        fault_injection.crash_if_fault_armed("task.started")
+        # The node's own clock, because the timeout is measured with it.
+        now = self.clock()
+        return await self.store.tasks.update(task.id, lambda current: lifecycle.mark_running(current, now))
+
+    async def _deploy(self, task: Task, spec: InstanceSpec, provider: Provider) -> Instance:
+        if task.is_stop_requested:
+            raise Cancelled(lifecycle.STOPPED.message)
+        if image_store := get_image_store(provider):
+            source = select_image_source(self.images, provider)
+            await self._await_unless_stopped(task, image_store.ensure_image(spec.image, source))
+        await self.janitor.wait_for_release(provider.info.id)
+        instance = await provider.deploy(spec)
+        if instance.state in _STARTED_STATES:
+            return instance
+        try:
+            return await self._await_unless_stopped(task, provider.wait_ready(spec, "started", instance))
+        except InstanceExited:  # it may have run to its end between two looks
+            if (found := await provider.inspect(spec.name)) and found.state == "exited":
+                return found
+            raise
+
+    async def _await_unless_stopped(self, task: Task, work: Coroutine[Any, Any, T]) -> T:
+        """Await `work`, or raise `Cancelled` once the task is to stop."""
+        future = asyncio.ensure_future(work)
+        try:
+            while not (await asyncio.wait([future], timeout=_TICK_S))[0]:
+                if (await self.store.tasks.get(task.id)).is_stop_requested:
+                    raise Cancelled(lifecycle.STOPPED.message)
+            return future.result()
+        finally:
+            future.cancel()
+
+    async def _supervise(self, task: Task, provider: Provider) -> Task:
+        """Collect the output and enforce the limits until the instance has exited, and store the outcome."""
+        attempt = task.attempts[-1]
+        enforcement = asyncio.create_task(self._enforce_limits(task, provider))
+        follower = asyncio.create_task(self._follow(task, provider))
+        try:
+            await asyncio.wait([enforcement, follower], return_when=asyncio.FIRST_COMPLETED)
+            if enforcement.done() and not isinstance(enforcement.exception(), NotFound):
+                enforcement.result()
+            instance = await follower
+        finally:
+            for each in (enforcement, follower):
+                each.cancel()
+            await asyncio.gather(enforcement, follower, return_exceptions=True)
+        if instance is None:
+            message = f"The instance disappeared from {provider.info.id} before its result was known."
+            hint = "Set retries to have such a task run again."
+            return await self._decide(task, ("lost", TaskError(code="InstanceLost", message=message, hint=hint)))
+        if not attempt.outcome and (verdict := await self._check_disk(task, provider)):
+            await self._decide(task, verdict)
+        return await self.store.tasks.update(task.id, lambda current: lifecycle.record_exit(current, instance))
+
+    async def _follow(self, task: Task, provider: Provider) -> Instance | None:
+        """Collect the output until the instance has exited, and return it; None if it no longer exists."""
+        attempt, delay = task.attempts[-1], _REATTACH_DELAY_S
+        while True:
+            collector = asyncio.create_task(self._logs.collect(task.id, attempt, provider, follow=True))
+            try:
+                while not (await asyncio.wait([collector], timeout=_INSPECTION_INTERVAL_S))[0]:
+                    if not _is_alive(await provider.inspect(attempt.instance)):
+                        break
+                if collector.done():
+                    collector.result()
+            except NotFound:
+                pass
+            finally:
+                collector.cancel()
+                await asyncio.wait([collector])
+            if not _is_alive(instance := await provider.inspect(attempt.instance)):
+                break
+            await asyncio.sleep(delay := min(delay * 2, 1.0))
+        if instance is None or instance.state != "exited":
+            return None
+        # A stream can end just before the last lines are written.
+        await self._logs.collect(task.id, attempt, provider, follow=False)
+        return instance
+
+    async def _enforce_limits(self, task: Task, provider: Provider) -> None:
+        """Stop the instance once it is to stop, has timed out or exceeds its disk limit."""
+        measure_at = 0.0
+        while not task.attempts[-1].outcome:
+            await asyncio.sleep(_TICK_S)
+            task = await self.store.tasks.get(task.id)
+            if task.message:  # of an outage that is over
+                await self.store.tasks.update(task.id, lambda current: current.model_copy(update={"message": ""}))
+            verdict = self._check_deadline(task)
+            if not verdict and time.monotonic() >= measure_at:
+                verdict = await self._check_disk(task, provider)
+                measure_at = time.monotonic() + _DISK_INTERVAL_S
+            if verdict:
+                instance = await provider.inspect(task.attempts[-1].instance)
+                if not _is_alive(instance):  # it has ended by itself, possibly while this node was down
+                    return
+                task = await self._decide(task, verdict)
+        await provider.stop(task.attempts[-1].instance)
+
+    def _check_deadline(self, task: Task) -> _Verdict | None:
+        if task.is_stop_requested:
+            return "stopped", lifecycle.STOPPED
+        started_at, limit = task.attempts[-1].started_at, task.spec.timeout_s
+        if not (started_at and limit and self.clock() >= started_at + timedelta(seconds=limit)):
+            return None
+        message, hint = f"The task did not finish within {limit:g} s.", "Set a longer timeout, or 0 for none."
+        return "timed_out", TaskError(code="TimedOut", message=message, where="timeout_s", hint=hint)
+
+    async def _check_disk(self, task: Task, provider: Provider) -> _Verdict | None:
+        limit, disks = task.spec.resources.storage_bytes, get_disk_measurement(provider)
+        if not (limit and disks) or (used := await disks.measure_disk(task.attempts[-1].instance)) <= limit:
+            return None
+        message = f"The task wrote {format_size(used)}, which exceeds its disk limit of {format_size(limit)}."
+        where, hint = "resources.storage_bytes", "Request more disk space."
+        return "failed", TaskError(code="DiskLimitExceeded", message=message, where=where, hint=hint)
+
+    async def _handle_outage(self, task_id: str, error: ProviderUnavailable) -> Task:
+        """End an attempt on a provider that is gone, if nothing is gained by waiting for it. Otherwise raise.
+
+        Silence does not prove that an instance has stopped, so a task that may still be working is waited for.
+        """
+        task = await self.store.tasks.get(task_id)
+        id = task.attempts[-1].provider_id
+        state = next((s for s in await self.store.providers.list_states() if s.info.id == id), None)
+        verdict = self._check_deadline(task)
+        if state is None or (state.status == "unreachable" and (verdict or task.attempts[-1].outcome)):
+            message = f"Provider {id} is unreachable, so the result is unknown. {error.message}"
+            hint = "If the instance still exists, it is removed when the provider returns."
+            lost = TaskError(code=error.code, message=message, where=id, hint=hint)
+            return await self._end(await self._decide(task, ("stopped" if task.is_stop_requested else "lost", lost)))
+        message = f"Waiting for provider {id}, which does not respond. Stop the task to give up on it."
+        await self.store.tasks.update(task_id, lambda current: current.model_copy(update={"message": message}))
+        raise error
+
+    async def _decide(self, task: Task, verdict: _Verdict) -> Task:
+        return await self.store.tasks.update(task.id, lambda current: lifecycle.decide_attempt(current, *verdict))
+
+    async def _withdraw(self, task: Task, reason: str) -> Task:
+        now = self.clock()
+        task = await self.store.tasks.update(
+            task.id, lambda current: lifecycle.withdraw_attempt(current, reason, now)
+        )
+        self.dispatcher.wake()
+        return task
+
+    async def _end(self, task: Task, *, is_retained: bool = False) -> Task:
+        now = self.clock()
+        ended = await self.store.tasks.update(
+            task.id, lambda current: lifecycle.end_attempt(current, now, is_retained=is_retained)
+        )
+        self.dispatcher.resume_provider(task.attempts[-1].provider_id)
+        return ended
+
+    def _describe_error(self, error: IarnetError) -> TaskError:
+        described = TaskError.from_error(error)
+        return described.model_copy(update={key: self.secrets.redact(text) for key, text in described})
+
+
+def _is_alive(instance: Instance | None) -> bool:
+    return instance is not None and instance.state not in ("exited", "lost", "removed")

@@ -1,0 +1,144 @@
+"""What users do with tasks: submit, stop and remove them, and read their output."""
+
+import asyncio
+from collections.abc import AsyncIterator, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from datetime import timedelta
+from secrets import token_hex
+
+import structlog
+
+from iarnet.errors import IarnetError, InvalidInput, NotFound, ProviderUnavailable
+from iarnet.models.task import Task, TaskLogLine, TaskSpec, TaskSubmission
+from iarnet.models.workload import TASK_APP, TASK_EPOCH
+from iarnet.placement.task_queue import require_possible_fit
+from iarnet.planning.task_graph import expand_submission
+from iarnet.planning.task_lifecycle import request_stop
+from iarnet.providers.base import Providers
+from iarnet.secrets.base import SecretStore, is_reserved_secret
+from iarnet.store.base import Clock, Store
+from iarnet.tasks.base import TaskPolicy
+from iarnet.tasks.dispatcher import TaskDispatcher
+from iarnet.tasks.janitor import TaskJanitor
+
+_MAINTENANCE_INTERVAL_S = 30.0
+_MIN_POLL_S, _MAX_POLL_S = 0.03, 0.25
+_LOG_PAGE_LINES = 1000
+
+log = structlog.get_logger()
+
+
+@dataclass
+class TaskService:
+    """The operations behind the routes for tasks. They need only the store, so they work while Temporal is down."""
+
+    store: Store
+    providers: Providers
+    secrets: SecretStore
+    dispatcher: TaskDispatcher
+    janitor: TaskJanitor
+    policy: TaskPolicy
+    clock: Clock
+
+    async def submit(self, submission: TaskSubmission, actor: str) -> list[Task]:
+        """Queue the tasks of a submission, or return those of an earlier one with the same idempotency key.
+
+        Raises:
+            InsufficientCapacity: A task can never fit.
+            DependencyCycle: The tasks depend on each other in a cycle.
+            NotFound: A secret or a dependency does not exist.
+            InvalidInput: A name is used twice, or a secret is reserved.
+            AlreadyExists: The key was used for a different submission.
+        """
+        key = submission.idempotency_key or token_hex(16)
+        return await self._submit(submission.tasks, expand_submission(submission.tasks, key, actor, self.clock()))
+
+    async def submit_with_id(self, task_id: str, spec: TaskSpec, actor: str) -> Task:
+        """Queue one task under a chosen ID. Idempotent; raises as `submit`."""
+        if spec.count > 1:
+            raise InvalidInput("A workflow runs one task.", where="count", hint="Submit arrays with `iarnet run`.")
+        task = expand_submission([spec], task_id, actor, self.clock())[0].model_copy(update={"id": task_id})
+        if task_id in task.dependencies:
+            raise InvalidInput("The task depends on itself.", where="depends_on", hint="Remove that dependency.")
+        return (await self._submit([spec], [task]))[0]
+
+    async def stop(self, task_id: str) -> Task:
+        """Request that a task stops, without waiting for it. A finished task is unchanged. Raises `NotFound`."""
+        now = self.clock()
+        task = await self.store.tasks.update(task_id, lambda current: request_stop(current, now))
+        self.dispatcher.wake()
+        return task
+
+    async def wait(self, task_id: str, timeout_s: float) -> Task:
+        """Return a task once it has finished, or after the timeout. Raises `NotFound`."""
+        deadline, pause = asyncio.get_running_loop().time() + timeout_s, _MIN_POLL_S
+        while not (task := await self.store.tasks.get(task_id)).is_finished:
+            if asyncio.get_running_loop().time() >= deadline:
+                break
+            await asyncio.sleep(pause := min(pause * 1.5, _MAX_POLL_S))
+        return task
+
+    async def remove(self, task_id: str) -> None:
+        """Delete a task, its log and its retained instance. Raises `NotFound`, or `Conflict` unless it has ended."""
+        await self._remove_instance(await self.store.tasks.delete(task_id))
+
+    async def follow(self, task_id: str, after: int) -> AsyncIterator[TaskLogLine | Task]:
+        """Yield the lines after an offset, and the task whenever its state or message changes, until it has ended."""
+        shown, pause = None, _MIN_POLL_S
+        while True:
+            # Read first: the log of a task that has finished is complete.
+            task = await self.store.tasks.get(task_id)
+            while lines := await self.store.task_logs.read(task_id, after, _LOG_PAGE_LINES):
+                for line in lines:
+                    yield line
+                after, pause = lines[-1].offset, _MIN_POLL_S
+            if shown != (status := (task.state, task.message, len(task.attempts))):
+                yield task
+                shown, pause = status, _MIN_POLL_S
+            if task.is_finished:
+                return
+            await asyncio.sleep(pause := min(pause * 1.5, _MAX_POLL_S))
+
+    async def run_maintenance(self) -> None:
+        """Delete expired tasks and restart missing workflows, periodically until cancelled."""
+        while True:
+            await asyncio.sleep(_MAINTENANCE_INTERVAL_S)
+            try:
+                expiry = self.clock() - timedelta(seconds=self.policy.retention_s)
+                for task in await self.store.tasks.delete_finished(expiry):
+                    await self._remove_instance(task)
+                await self.dispatcher.restart_missing_workflows()
+            except IarnetError as error:
+                log.warning("maintaining tasks failed", problem=error.message)
+
+    async def _submit(self, specs: Sequence[TaskSpec], tasks: Sequence[Task]) -> list[Task]:
+        try:
+            await self.store.tasks.get(tasks[0].id)  # a repetition succeeds even if the providers have changed
+        except NotFound:
+            states = await self.store.providers.list_states()
+            for spec in specs:
+                await self._require_secrets(spec)
+                require_possible_fit(spec, states)
+        stored = await self.store.tasks.submit([self._apply_defaults(task) for task in tasks])
+        self.dispatcher.wake()
+        return stored
+
+    def _apply_defaults(self, task: Task) -> Task:
+        defaults = {"timeout_s": self.policy.timeout_s, "cleanup": self.policy.cleanup}
+        missing = {name: value for name, value in defaults.items() if getattr(task.spec, name) is None}
+        return task.model_copy(update={"spec": task.spec.model_copy(update=missing)})
+
+    async def _require_secrets(self, spec: TaskSpec) -> None:
+        for variable, name in spec.secrets.items():
+            where, hint = f"secrets.{variable}", "Store a secret with `iarnet secrets set NAME`."
+            if is_reserved_secret(name, TASK_APP):
+                raise InvalidInput(f"The secret {name!r} belongs to the node or an app.", where=where, hint=hint)
+            if await self.secrets.get_version(name) is None:
+                raise NotFound(f"Secret {name!r} not found.", where=where, hint=hint)
+
+    async def _remove_instance(self, task: Task) -> None:
+        for attempt in (each for each in task.attempts if each.is_retained):
+            with suppress(NotFound, ProviderUnavailable):  # removed when the provider is reconciled
+                await self.providers.get(attempt.provider_id).remove(attempt.instance, TASK_EPOCH)
+                self.janitor.schedule_cleanup(attempt.provider_id)

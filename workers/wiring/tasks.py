@@ -1,0 +1,53 @@
+"""Connects the parts that run tasks."""
+
+import asyncio
+
+from temporalio.client import Client
+
+from activities.tasks import TaskActivities, TemporalTaskWorkflows
+from iarnet.config.settings import Settings
+from iarnet.providers.base import ImageSource, Providers
+from iarnet.secrets.base import SecretStore
+from iarnet.store.base import Clock, Store
+from iarnet.tasks.base import TaskPolicy
+from iarnet.tasks.dispatcher import TaskDispatcher
+from iarnet.tasks.janitor import TaskJanitor
+from iarnet.tasks.runner import TaskRunner
+from iarnet.tasks.service import TaskService
+
+
+class NodeTasks:
+    """A node's tasks. A process that serves only the API uses `service` and does not call `run`."""
+
+    def __init__(
+        self,
+        settings: Settings,
+        client: Client,
+        *,
+        store: Store,
+        providers: Providers,
+        images: ImageSource,
+        secrets: SecretStore,
+        owner: str,
+        clock: Clock,
+    ) -> None:
+        tasks = settings.tasks
+        policy = TaskPolicy(
+            node=settings.node_name,
+            owner=owner,
+            shares_store=settings.shares_store,
+            max_concurrent=tasks.max_concurrent,
+            timeout_s=tasks.timeout_s,
+            cleanup=tasks.cleanup,
+            max_log_bytes=tasks.max_log_bytes,
+            retention_s=tasks.retention_s,
+        )
+        dispatcher = TaskDispatcher(store, TemporalTaskWorkflows(client), policy)
+        self.janitor = TaskJanitor(store, providers, owner)
+        self.service = TaskService(store, providers, secrets, dispatcher, self.janitor, policy, clock)
+        runner = TaskRunner(store, providers, images, secrets, dispatcher, self.janitor, policy, clock)
+        self.activities = TaskActivities(self.service, runner)
+
+    async def run(self) -> None:
+        """Dispatch and maintain tasks until cancelled."""
+        await asyncio.gather(self.service.dispatcher.run(), self.service.run_maintenance())
