@@ -122,7 +122,7 @@ async def _replace_credentials(
     candidate = registration.model_copy(update={"config": {**registration.config, **credentials}})
     health = (await _inspect(context, candidate)).health
     if not health.reachable:
-        kind = ProviderRefused if health.missing_permissions else ProviderUnavailable
+        kind = ProviderRefused if health.is_incomplete else ProviderUnavailable
         raise kind(health.problem, where=registration.id, hint=f"Nothing was changed. {health.hint}".strip())
     config, names = dict(registration.config), dict(registration.secrets)
     for key, value in credentials.items():

@@ -8,7 +8,7 @@ from api.schemas.requests import PlainText
 from iarnet.models.base import Timestamp, Value
 from iarnet.models.provider import ProviderOrigin, ProviderType
 
-CheckName = Literal["settings", "connection", "version", "permissions", "capacity"]
+CheckName = Literal["settings", "connection", "prerequisites", "version", "permissions", "capacity"]
 ResourceStatus = Literal["connected", "disconnected", "error"]
 
 _Name = Annotated[PlainText, Field(min_length=1, max_length=100, examples=["Rack 2"])]
@@ -51,7 +51,7 @@ class ConnectionTest(Value):
 
 
 class ResourceForm(Value):
-    """A Docker engine or a Kubernetes cluster to register. The type `vm` is refused, because it does not exist yet.
+    """A Docker engine, a Kubernetes cluster, or an existing machine that is reached over SSH (`vm`) to register.
 
     `token` is the credential for `url`: a cluster's bearer token, the private key for `ssh://`, or the client key for
     `tcp://`. `config` holds the other options of a provider, such as `ca_cert`. `id` defaults to one derived from

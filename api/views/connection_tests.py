@@ -9,6 +9,7 @@ from iarnet.models.provider import MissingPermission, ProviderHealth, ProviderIn
 from iarnet.models.quantity import format_milli_units, format_size
 
 _VALID_SETTINGS = ConnectionCheck(name="settings", status="passed")
+_SPECIFIC_CHECKS: dict[CheckName, ProviderType] = {"permissions": "kubernetes", "prerequisites": "vm"}
 
 
 def describe_inspection(kind: ProviderType, inspection: ProviderInspection) -> ConnectionTest:
@@ -26,10 +27,16 @@ def describe_failed_inspection(kind: ProviderType, error: IarnetError) -> Connec
 def _list_checks(kind: ProviderType, inspection: ProviderInspection) -> Iterator[ConnectionCheck]:
     health, capacity = inspection.health, inspection.capacity
     yield _VALID_SETTINGS
-    if not (health.reachable or health.missing_permissions):
+    if not (health.reachable or health.is_incomplete):
         yield _describe_error("connection", ProviderUnavailable(health.problem, hint=health.hint))
         return
+    if health.missing_prerequisites:
+        yield ConnectionCheck(name="connection", status="passed")
+        yield _describe_error("prerequisites", ProviderRefused(health.problem, hint=health.hint))
+        return
     yield ConnectionCheck(name="connection", status="passed", message=f"{health.latency_s * 1000:.0f} ms")
+    if kind == "vm":
+        yield ConnectionCheck(name="prerequisites", status="passed")
     if health.reachable and health.problem:
         yield ConnectionCheck(name="version", status="warning", message=health.problem, hint=health.hint)
     else:
@@ -63,7 +70,7 @@ def _describe_error(name: CheckName, error: IarnetError) -> ConnectionCheck:
 
 
 def _complete(kind: ProviderType, checks: list[ConnectionCheck]) -> ConnectionTest:
-    """Add the checks that a failure prevented. Only a cluster has permissions."""
-    names = [name for name in get_args(CheckName) if name != "permissions" or kind == "kubernetes"]
+    """Add the checks that a failure prevented."""
+    names = [name for name in get_args(CheckName) if _SPECIFIC_CHECKS.get(name, kind) == kind]
     skipped = [ConnectionCheck(name=name, status="skipped") for name in names[len(checks) :]]
     return ConnectionTest(ok=all(check.status != "failed" for check in checks), checks=[*checks, *skipped])

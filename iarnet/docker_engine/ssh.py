@@ -1,17 +1,24 @@
 """An SSH tunnel that forwards a remote engine's socket to a local one, using the system's `ssh` client."""
 
+import io
 import select
+import shlex
+import signal
 import subprocess
+import tempfile
 import threading
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
-from typing import BinaryIO
+from typing import IO, cast
 from urllib.parse import urlsplit
 
 from iarnet.errors import PrerequisiteMissing, ProviderUnavailable
 
 _ENGINE_SOCKET = "/var/run/docker.sock"
 _OPEN_TIMEOUT_S = 20.0
+_MAX_OUTPUT_BYTES = 64 * 1024
+_SSH_FAILURE = 255
 _HINTS = (
     (
         "Host key verification failed",
@@ -47,7 +54,7 @@ class SshTunnel:
         self._host = parts.hostname or ""
         self._user = parts.username
         self._port = parts.port
-        self._remote = parts.path if len(parts.path) > 1 else _ENGINE_SOCKET
+        self.remote_socket = parts.path if len(parts.path) > 1 else _ENGINE_SOCKET
         self._login = login
         self._socket = directory / "engine.sock"
         self._control = directory / "control.sock"
@@ -79,10 +86,35 @@ class SshTunnel:
         """Return a command that connects its stdin and stdout to `host:port` from the engine's host."""
         return [*self._command(), "-W", f"{host}:{port}", "--", self._host]
 
+    def run_script(self, script: str, stdin: str) -> str:
+        """Run a constant POSIX shell script on the host, and return the first 64 KiB of its output. Blocks.
+
+        Raises:
+            ProviderUnavailable: The login failed or took more than 20 s.
+        """
+        # The protocol carries a command line, which the user's login shell parses.
+        command = [*self._command(), "-T", "--", self._host, shlex.join(["sh", "-c", script])]
+        with tempfile.TemporaryFile() as stderr, _spawn(command, self.url, stderr) as process:
+            assert process.stdin is not None
+            assert process.stdout is not None
+            timer = threading.Timer(_OPEN_TIMEOUT_S, process.kill)
+            timer.start()
+            with suppress(BrokenPipeError):
+                process.stdin.write(stdin.encode())
+            process.stdin.close()
+            with io.BufferedReader(cast(io.RawIOBase, process.stdout)) as stdout:
+                output = stdout.read(_MAX_OUTPUT_BYTES)
+            status = process.wait()
+            timer.cancel()
+            if status in (_SSH_FAILURE, -signal.SIGKILL):
+                stderr.seek(0)
+                raise self._connection_error(stderr.read(_MAX_OUTPUT_BYTES), "The machine")
+        return output.decode(errors="replace")
+
     def _start(self) -> subprocess.Popen[bytes]:
         for stale_socket in (self._socket, self._control):
             stale_socket.unlink(missing_ok=True)
-        forward = f"{self._socket}:{self._remote}"
+        forward = f"{self._socket}:{self.remote_socket}"
         options = ["-M", "-T", "-L", forward, "-o", "ExitOnForwardFailure=yes"]
         # The remote `cat` exits when its stdin closes, so the tunnel can't outlive this process. Its echo shows that
         # the login succeeded and the socket is forwarded.
@@ -92,15 +124,15 @@ class SshTunnel:
         if not _wait_for_echo(process):
             process.kill()
             process.wait()
-            raise self._connection_error()
+            raise self._connection_error(self._stderr_path.read_bytes(), "The Docker engine")
         return process
 
-    def _connection_error(self) -> ProviderUnavailable:
-        message = self._stderr_path.read_text(errors="replace").strip().replace("\r", "") or "no response"
+    def _connection_error(self, stderr: bytes, subject: str) -> ProviderUnavailable:
+        message = stderr.decode(errors="replace").strip().replace("\r", "") or "no response"
         hint = next(
             (h for fragment, h in _HINTS if fragment in message), "Connect with `ssh` manually to see the cause."
         )
-        return ProviderUnavailable(f"The Docker engine is unreachable over SSH: {message}", where=self.url, hint=hint)
+        return ProviderUnavailable(f"{subject} is unreachable over SSH: {message}", where=self.url, hint=hint)
 
     def _command(self) -> list[str]:
         options = {
@@ -123,7 +155,7 @@ class SshTunnel:
         return command + [part for k, v in options.items() for part in ("-o", f"{k}={v}")]
 
 
-def _spawn(command: list[str], url: str, stderr: BinaryIO) -> subprocess.Popen[bytes]:
+def _spawn(command: list[str], url: str, stderr: IO[bytes]) -> subprocess.Popen[bytes]:
     try:
         return subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=stderr, bufsize=0)
     except FileNotFoundError as e:

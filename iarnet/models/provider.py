@@ -10,7 +10,8 @@ from iarnet.models.resources import Capacity, ProviderLimits, Resources
 from iarnet.models.sharing import split_remote_id
 from iarnet.models.workload import WorkloadType
 
-ProviderType = Literal["docker", "kubernetes", "process", "vm", "peer", "memory"]
+ProviderType = Literal["docker", "kubernetes", "process", "qemu", "vm", "peer", "memory"]
+"""`qemu` starts virtual machines. `vm` is an existing machine, whose Docker engine is reached over SSH."""
 ProviderOrigin = Literal["internal", "external", "discovered"]
 ProviderStatus = Literal["active", "unreachable", "draining"]
 NetworkingKind = Literal["gateway", "direct", "native"]
@@ -107,7 +108,7 @@ class ProviderInfo(Value):
     @property
     def is_remote_engine(self) -> bool:
         """Whether it is a registered Docker engine, which builds what the local engine cannot."""
-        return self.type == "docker" and self.origin != "internal" and not self.node_id
+        return self.type in ("docker", "vm") and self.origin != "internal" and not self.node_id
 
     @property
     def is_peer_builder(self) -> bool:
@@ -131,8 +132,9 @@ class ProviderRegistration(Value):
     """Connection details of a provider. It is stored with the names of secrets, never with their values.
 
     For Docker, use `tcp://host:2376` with `config.ca_cert`, `config.client_cert` and the secret `client_key`, or
-    `ssh://user@host` with the secret `ssh_key`. For Kubernetes, use the secret `kubeconfig`, or `https://host:6443`
-    with the secret `token`, or `config.in_cluster`. A credential that is submitted in `config` is moved to a secret.
+    `ssh://user@host` with the secret `ssh_key`, which is also the way to a machine of the type `vm`. For Kubernetes,
+    use the secret `kubeconfig`, or `https://host:6443` with the secret `token`, or `config.in_cluster`. A credential
+    that is submitted in `config` is moved to a secret.
     """
 
     id: str = Field(pattern=r"^[a-z0-9][a-z0-9-]{0,62}$", examples=["rack-2"])
@@ -167,10 +169,17 @@ class MissingPermission(Value):
     feature: str = ""
 
 
+class MissingPrerequisite(Value):
+    """Something that a machine lacks, and how to provide it."""
+
+    need: str = Field(examples=["Docker Engine"])
+    fix: str
+
+
 class ProviderHealth(Value):
     """Result of a provider's connectivity check. `problem` and `hint` are set if it is unreachable.
 
-    Permissions are checked only when a provider is added or tested.
+    Permissions and prerequisites are checked only when a provider is added or tested.
     """
 
     reachable: bool
@@ -179,6 +188,12 @@ class ProviderHealth(Value):
     problem: str = ""
     hint: str = ""
     missing_permissions: tuple[MissingPermission, ...] = ()
+    missing_prerequisites: tuple[MissingPrerequisite, ...] = ()
+
+    @property
+    def is_incomplete(self) -> bool:
+        """Whether the provider responded, but lacks a permission or a prerequisite."""
+        return bool(self.missing_permissions or self.missing_prerequisites)
 
 
 class ProviderInspection(Value):

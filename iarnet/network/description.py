@@ -163,7 +163,7 @@ def _advertise_provider(
             info.capabilities,
             share,
             settings.docker.port_range,
-            builds=settings.sharing.builds and info.type == "docker",
+            builds=settings.sharing.builds and info.type in ("docker", "vm"),
         ),
         share=share,
         total=total,

@@ -31,7 +31,7 @@ class ProviderRegistry:
         self._node = node
         self._local_id = docker.local_id
         self._docker = DockerProviderFactory(owner, secrets, docker)
-        self._factories: dict[ProviderType, ProviderFactory] = {"docker": self._docker}
+        self._factories: dict[ProviderType, ProviderFactory] = {"docker": self._docker, "vm": self._docker}
         self._providers: dict[str, Provider] = {}
         self._registrations: dict[str, ProviderRegistration] = {}
         self._directories: dict[str, tempfile.TemporaryDirectory[str]] = {}
@@ -132,7 +132,7 @@ class ProviderRegistry:
         provider, directory = self._providers[registration.id], self._directories[registration.id]
         self._registrations[registration.id] = registration
         provider.info = provider.info.model_copy(update={"name": registration.name, "labels": registration.labels})
-        if registration.type == "docker":  # a cluster's client reads the secret store itself
+        if registration.type in ("docker", "vm"):  # a cluster's client reads the secret store itself
             await self._docker.write_credentials(registration, Path(directory.name))
 
     async def unregister(self, provider_id: str) -> None:

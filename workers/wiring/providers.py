@@ -393,6 +393,6 @@ class ProviderSupervisor:
 async def _require_reachable(provider: Provider) -> ProviderHealth:
     health = await check_provider_access(provider)
     if not health.reachable:
-        kind = ProviderRefused if health.missing_permissions else ProviderUnavailable
+        kind = ProviderRefused if health.is_incomplete else ProviderUnavailable
         raise kind(health.problem, where=provider.info.id, hint=health.hint)
     return health

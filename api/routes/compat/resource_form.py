@@ -48,12 +48,6 @@ async def add_resource(
 
 
 def _build_registration(form: ResourceForm) -> ProviderRegistration:
-    if form.type == "vm":
-        raise InvalidInput(
-            "Resources of the type vm are not supported yet.",
-            where="type",
-            hint="Install Docker on the machine, and add it with the type docker and the URL ssh://user@host.",
-        )
     return ProviderRegistration(
         **form.model_dump(include={"name", "type", "url", "description", "location", "labels"}),
         id=form.id or derive_name(form.name, ""),

@@ -12,6 +12,7 @@ from iarnet.errors import InvalidInput
 from iarnet.models.provider import ProviderInfo, ProviderRegistration
 from iarnet.providers.base import LOCAL_PROVIDER_ID, SecretReader
 from iarnet.providers.docker.gateway_container import DEFAULT_BASE_IMAGE, GatewayImage
+from iarnet.providers.docker.machine import MachineProvider
 from iarnet.providers.docker.provider import DockerProvider
 from iarnet.runtime.ssrf_guard import NO_PRIVATE_HOSTS, HostAllowlist
 
@@ -66,6 +67,8 @@ class DockerProviderFactory:
         self, info: ProviderInfo, registration: ProviderRegistration, directory: Path
     ) -> DockerProvider:
         """Create the provider for an engine that is reached over TLS, SSH or a socket."""
+        if registration.type == "vm" and urlsplit(registration.url).scheme != "ssh":
+            raise InvalidInput("A machine is reached over SSH.", where="url", hint="Use a URL like ssh://user@host.")
         gateway_image = None if registration.config.get("gateway") == "false" else self._options.gateway_image
         return self._create(info, await self._connection(registration, directory), gateway_image)
 
@@ -110,7 +113,7 @@ class DockerProviderFactory:
     def _create(
         self, info: ProviderInfo, connection: DockerEngineConnection, gateway_image: GatewayImage | None = None
     ) -> DockerProvider:
-        return DockerProvider(
+        return (MachineProvider if info.type == "vm" else DockerProvider)(
             info.model_copy(update={"region": self._options.region}),
             connection,
             owner=self._owner,

@@ -87,7 +87,6 @@ async def test_token_becomes_a_secret(
 @pytest.mark.parametrize(
     ("form", "where"),
     [
-        ({"type": "vm", "url": "ssh://a"}, "type"),
         ({"type": "docker", "url": "unix:///run/docker.sock", "token": "t"}, "token"),
         ({"type": "kubernetes", "token": "t", "config": {"token": "u"}}, "token"),
     ],
