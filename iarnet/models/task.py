@@ -29,7 +29,7 @@ _Amount = Annotated[int, Field(ge=0, le=2**53), STRICT_NUMBER]
 
 
 class TaskResources(Value):
-    """What a task reserves and is limited to, in the units of `Resources`. Zero storage means no disk limit."""
+    """A task's reservation and limits, in the units of `Resources`. Zero storage means no disk limit."""
 
     cpu_millis: Annotated[int, Field(ge=10, le=2**53), STRICT_NUMBER] = 1000
     memory_bytes: Annotated[int, Field(ge=8 * MIB, le=2**53), STRICT_NUMBER] = 256 * MIB
@@ -42,7 +42,7 @@ class TaskResources(Value):
 
 
 class TaskSpec(Value):
-    """What to run.
+    """The description of a task.
 
     Attributes:
         name: Names the task in listings, and in `depends_on` of the same submission.

@@ -69,7 +69,7 @@ class SqlTaskRepository:
 
     async def count_states(self) -> dict[TaskState, int]:
         """Count the tasks by state."""
-        return await self._database.read(lambda connection: dict(connection.execute(_COUNTS).tuples().all()))
+        return await self._database.read(lambda connection: {row[0]: row[1] for row in connection.execute(_COUNTS)})
 
     async def assign(self, task_id: str, provider: ProviderState, max_active: int) -> bool:
         """Check the slots and the ledger, and write the attempt and its lease."""
@@ -139,7 +139,9 @@ class SqlTaskRepository:
 
     async def list_notices(self, limit: int) -> list[tuple[Task, int]]:
         """Read the tasks whose `notice` is set."""
-        return await self._database.read(lambda connection: [*connection.execute(_NOTICES.limit(limit)).tuples()])
+        return await self._database.read(
+            lambda connection: [(row.task, row.notice) for row in connection.execute(_NOTICES.limit(limit))]
+        )
 
     async def clear_notices(self, receipts: Mapping[str, int]) -> None:
         """Reset `notice` where it still has the value that was read."""

@@ -1,4 +1,4 @@
-"""What users do with tasks: submit, stop and remove them, and read their output."""
+"""Operations on tasks: submitting, stopping and removing them, and reading their output."""
 
 import asyncio
 from collections.abc import AsyncIterator, Sequence

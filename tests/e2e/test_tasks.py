@@ -8,6 +8,8 @@ import pytest
 from tests.e2e.harness import NodeProcess, run_node, until
 from tests.e2e.tasks import MIB, describe_script, get_task, read_output, submit, wait_for_end, wait_for_output
 
+pytestmark = [pytest.mark.e2e, pytest.mark.docker]
+
 _WAIT = "echo ready; sleep 1000"
 
 

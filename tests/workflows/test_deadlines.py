@@ -23,11 +23,13 @@ OPTIONS: dict[str, Any] = {k: v for k, v in vars(options).items() if k.isupper()
 UNLIMITED_OPTIONS = {
     "WATCH_OPTIONS": "a watch waits until a worker is available",
     "FOLLOW_PROVIDER_OPTIONS": "runs as long as the provider exists; heartbeats show that it is alive",
+    "RUN_TASK_OPTIONS": "a task waits for its node, and the activity enforces the task's own timeout",
     "FOLLOW_PEERS_OPTIONS": "runs as long as the node exists; heartbeats show that it is alive",
 }
 """Activity options without a limit on the time until a worker starts them."""
 
 UNBOUNDED_WAITS = {
+    ("workflows/run_task.py", "_run_attempts"): "a task waits in the queue until it starts or is stopped",
     ("workflows/change/executor.py", "_run_operation"): "its batch, which has a timeout",
     ("workflows/change/executor.py", "_await_dependencies"): "other operations, each of which has a timeout",
     ("workflows/gossip.py", "run"): "new changes: it runs as long as its node",

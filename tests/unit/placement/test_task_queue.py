@@ -1,0 +1,88 @@
+"""The order in which queued tasks start, and the refusal of those that never can."""
+
+from datetime import UTC, datetime
+from typing import Any
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from iarnet.errors import DependencyCycle, InsufficientCapacity
+from iarnet.models.provider import ProviderState
+from iarnet.models.resources import MIB, ProviderLimits, Resources
+from iarnet.models.task import Task, TaskResources, TaskSpec
+from iarnet.placement.capacity import limit_capacity
+from iarnet.placement.task_queue import plan_dispatch, require_possible_fit
+from iarnet.planning.task_graph import expand_submission
+from iarnet.planning.task_lifecycle import begin_attempt
+from tests.unit.placement.test_scheduler import provider
+
+NOW = datetime(2026, 1, 1, tzinfo=UTC)
+
+
+def build_spec(mib: int = 10, **fields: Any) -> TaskSpec:
+    return TaskSpec(image="busybox", resources=TaskResources(cpu_millis=10, memory_bytes=mib * MIB), **fields)
+
+
+def build_tasks(*specs: TaskSpec, key: str = "key") -> list[Task]:
+    return expand_submission(specs, key, "tester", NOW)
+
+
+def build_provider(id: str, mib: int, reserved_mib: int = 0) -> ProviderState:
+    state = provider(id, reserved=Resources(memory_bytes=reserved_mib * MIB))
+    capacity = limit_capacity(state.capacity, Resources(), ProviderLimits(memory_bytes=mib * MIB), Resources())
+    return state.model_copy(update={"capacity": capacity})
+
+
+def list_providers(queued: list[Task], active: list[Task], *states: ProviderState) -> list[str]:
+    chosen = {each.task_id: each.provider_id for each in plan_dispatch(queued, active, states, 100, {})}
+    return [chosen[task.id] for task in queued]
+
+
+def test_small_tasks_do_not_starve_a_large_one_but_start_elsewhere() -> None:
+    active = [begin_attempt(task, "big", NOW) for task in build_tasks(build_spec(50), key="earlier")]
+    queued = build_tasks(build_spec(80), build_spec(10, count=2))
+    assert list_providers(queued, active, build_provider("big", 100, 50), build_provider("small", 10)) == [
+        "",
+        "small",
+        "",
+    ]
+
+
+def test_task_that_waits_for_an_application_holds_nobody_back() -> None:
+    assert list_providers(build_tasks(build_spec(80), build_spec()), [], build_provider("p", 100, 50)) == ["", "p"]
+
+
+def test_waiting_tasks_name_the_slot_limit_and_a_refusal() -> None:
+    queued, states = build_tasks(build_spec(count=2)), [build_provider("p", 100)]
+    assert "tasks.max_concurrent" in plan_dispatch(queued, [], states, 1, {})[1].reason
+    assert plan_dispatch(queued, [], states, 9, {"p": "It is full."})[0].reason.endswith("p: It is full.")
+
+
+@given(
+    st.lists(st.tuples(st.integers(8, 40), st.integers(0, 2)), min_size=1, max_size=20),
+    st.integers(40, 200),
+    st.integers(1, 20),
+)
+def test_one_provider_serves_the_longest_prefix_that_fits(tasks: list[tuple[int, int]], mib: int, slots: int) -> None:
+    queued = build_tasks(*(build_spec(size, priority=priority) for size, priority in tasks))
+    order = sorted(range(len(tasks)), key=lambda n: (-tasks[n][1], n))
+    fitting = [n for k, n in enumerate(order) if k < slots and sum(tasks[m][0] for m in order[: k + 1]) <= mib]
+    decisions = plan_dispatch(queued, [], [build_provider("p", mib)], slots, {})
+    assert [each.task_id for each in decisions if each.provider_id] == [queued[n].id for n in fitting]
+    assert all(each.provider_id or each.reason for each in decisions)
+
+
+def test_task_that_can_never_fit_is_refused_with_the_nearest_fit() -> None:
+    states = [build_provider("tiny", 10), build_provider("busy", 100, 100)]
+    require_possible_fit(build_spec(100), states)
+    with pytest.raises(InsufficientCapacity, match="nearest fit is busy") as refusal:
+        require_possible_fit(build_spec(101), states)
+    assert "at most 100Mi of memory" in refusal.value.hint
+    with pytest.raises(InsufficientCapacity, match="none runs workloads of type vm"):
+        require_possible_fit(build_spec(type="vm"), states)
+
+
+def test_cycle_is_refused_with_its_path() -> None:
+    with pytest.raises(DependencyCycle, match="a -> b -> a"):
+        build_tasks(build_spec(name="a", depends_on=["b"]), build_spec(name="b", depends_on=["a"]))
