@@ -20,14 +20,16 @@ _CLOUD_FINGERPRINTS = "env_aws,env_azure,env_digitalocean,env_gce"
 class NomadCluster:
     """Starts the agents without waiting for them. They end with `stack`. All timing settings are Nomad's defaults."""
 
-    def __init__(self, stack: ExitStack, internet: Internet, directory: Path, template: Path) -> None:
+    def __init__(
+        self, stack: ExitStack, internet: Internet, directory: Path, template: Path, clients: int = 2
+    ) -> None:
         self._stack = stack
         self._directory = directory
         self._program = _install_nomad()
         self.server = internet.add_host()
         stack.callback(self.server.kill_processes)
         self._start_agent(self.server, {"server": {"enabled": True, "bootstrap_expect": 1}})
-        self.engines = [stack.enter_context(create_engine(internet.add_host(), template)) for _ in range(2)]
+        self.engines = [stack.enter_context(create_engine(internet.add_host(), template)) for _ in range(clients)]
         for engine in self.engines:
             self.start_client(engine)
 
@@ -50,12 +52,23 @@ class NomadCluster:
 
     def run_job(self, name: str, image: str, command: list[str], *, port: int, host_port: int) -> None:
         """Submit a service with one container, once all clients are ready."""
-        until(lambda: list(self.list_statuses().values()) == ["ready"] * len(self.engines), "Nomad is ready")
+        self.wait_until_ready()
         config = {"image": image, "args": command, "ports": ["http"], "init": True}
         task = {"Name": name, "Driver": "docker", "Config": config, "Resources": {"MemoryMB": 128}}
         network = {"ReservedPorts": [{"Label": "http", "Value": host_port, "To": port}]}
         job = {"ID": name, "Type": "service", "TaskGroups": [{"Name": name, "Networks": [network], "Tasks": [task]}]}
         self.call("POST", "jobs", {"Job": job})
+
+    def run_batch_job(self, name: str, image: str, command: list[str]) -> None:
+        """Submit a batch job with one container."""
+        config = {"image": image, "args": command, "init": True}
+        task = {"Name": "main", "Driver": "docker", "Config": config, "Resources": {"MemoryMB": 32}}
+        job = {"ID": name, "Type": "batch", "TaskGroups": [{"Name": "main", "Tasks": [task]}]}
+        self.call("POST", "jobs", {"Job": job})
+
+    def wait_until_ready(self) -> None:
+        """Wait until all clients are ready."""
+        until(lambda: list(self.list_statuses().values()) == ["ready"] * len(self.engines), "Nomad is ready")
 
     def list_statuses(self) -> dict[str, str]:
         """Return the status of each client by its IP address, or nothing while the server is starting."""
