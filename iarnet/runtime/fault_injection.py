@@ -74,6 +74,11 @@ FAULT_POINTS = MappingProxyType(
         "instance.restarted": "instance restarted, readiness not awaited",
         "restart_instance.done": "restarted instance receiving traffic, activity not completed",
         "start_change.done": "healing change started, activity not completed",
+        # Running a task.
+        "task.assigned": "attempt and lease stored, workflow not notified",
+        "task.started": "instance started, task not marked as running",
+        "task.decided": "outcome stored, instance not removed",
+        "task.removed": "instance removed, lease not released",
         # Issuing certificates.
         "key.stored": "private key stored, certificate not stored",
         "certificate.recorded": "certificate stored but not served by the gateway",

@@ -31,6 +31,7 @@ from tests.control_records import build_claim, build_state
 from tests.e2e.gossip_state import wait_for_cursor
 from tests.e2e.harness import NodeProcess, run_node, until
 from tests.e2e.repository import Repository, repository
+from tests.e2e.tasks import describe_script
 from tests.e2e.temporal_client import connect_client
 from tests.peers import build_peer
 from tests.replay.histories import decrypt_history, save_history
@@ -162,6 +163,7 @@ async def record(recorder: Recorder) -> None:
     await record_reconcile(recorder)
     await record_gossip(recorder)
     await record_lease(recorder)
+    await record_tasks(recorder)
     await record_batches(recorder)
     await record_adoption(recorder)
 
@@ -173,6 +175,11 @@ async def record_batches(recorder: Recorder) -> None:
     recorder.commit(BROKEN)
     await recorder.run("DeployApp-batch-rolled-back", "DeployApp", "change.grove", many)
     await recorder.run("DeleteApp-batch", "DeleteApp", "change.grove", {"app": "grove", "keep_data": False})
+
+
+async def record_tasks(recorder: Recorder) -> None:
+    for name, spec in (("good", describe_script("true")), ("failed", describe_script("exit 1", retries=1))):
+        await recorder.run(f"RunTask-{name}", "RunTask", f"task.{name}", {"id": name, "spec": spec})
 
 
 async def record_reconcile(recorder: Recorder) -> None:
