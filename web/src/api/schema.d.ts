@@ -2120,6 +2120,116 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/v1/tasks": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List tasks
+         * @description Return tasks, newest first.
+         */
+        get: operations["listTasks"];
+        put?: never;
+        /**
+         * Submit tasks
+         * @description Queue tasks, all or none, and return one for each element of each array. One that can never fit is refused.
+         */
+        post: operations["submitTasks"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/tasks/queue": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Get the queue
+         * @description Return the tasks that wait. The `message` of each says why.
+         */
+        get: operations["getTaskQueue"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/tasks/{task_id}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Get a task
+         * @description Return a task with its attempts.
+         */
+        get: operations["getTask"];
+        put?: never;
+        post?: never;
+        /**
+         * Remove a task
+         * @description Delete a finished task with its log, and its instance if that was retained.
+         */
+        delete: operations["removeTask"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/tasks/{task_id}/stop": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Stop a task
+         * @description End a waiting task, or send a running one SIGTERM and, after its grace period, SIGKILL. It is not retried.
+         */
+        post: operations["stopTask"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/tasks/{task_id}/logs": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Get a task's output
+         * @description Return up to 10,000 lines of the retained output.
+         *
+         *     With `follow`, stream `log` events, and a `task` event at each change of state, until the task has finished.
+         */
+        get: operations["getTaskLogs"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/v1/adoptions": {
         parameters: {
             query?: never;
@@ -2681,6 +2791,11 @@ export interface components {
             };
             /**
              * @default {
+             *       "workloads": [
+             *         "container"
+             *       ],
+             *       "disk_limit": "none",
+             *       "task_files": false,
              *       "volumes": true,
              *       "publish_ports": true,
              *       "gpu": false,
@@ -4693,7 +4808,7 @@ export interface components {
              * Type
              * @enum {string}
              */
-            type: "docker" | "kubernetes" | "process" | "vm" | "peer" | "memory";
+            type: "docker" | "kubernetes" | "process" | "qemu" | "vm" | "peer" | "memory";
             /** Url */
             url: string;
             /** Token */
@@ -4766,7 +4881,7 @@ export interface components {
              * Name
              * @enum {string}
              */
-            name: "settings" | "connection" | "version" | "permissions" | "capacity";
+            name: "settings" | "connection" | "prerequisites" | "version" | "permissions" | "capacity";
             /**
              * Status
              * @enum {string}
@@ -6491,6 +6606,7 @@ export interface components {
          *     `ServedPort`). `network_size` is the peak number of concurrent instances of the app, including this one.
          *     `secret_versions` holds the version of each secret by name, so that a rotation changes the hash. `singleton` is
          *     set only for a platform that replaces instances by itself, which must then never run two at the same time.
+         *     `workload` tells how to interpret `image` and `command`; only tasks are anything but containers.
          */
         InstanceSpec: {
             /** Name */
@@ -6623,6 +6739,12 @@ export interface components {
              * @default false
              */
             singleton: boolean;
+            /**
+             * Workload
+             * @default container
+             * @enum {string}
+             */
+            workload: "container" | "process" | "vm";
         };
         /**
          * InstanceUsage
@@ -6967,6 +7089,19 @@ export interface components {
              * @default
              */
             feature: string;
+        };
+        /**
+         * MissingPrerequisite
+         * @description Something that a machine lacks, and how to provide it.
+         */
+        MissingPrerequisite: {
+            /**
+             * Need
+             * @example Docker Engine
+             */
+            need: string;
+            /** Fix */
+            fix: string;
         };
         /**
          * NodeHealth
@@ -7729,6 +7864,10 @@ export interface components {
          * @description The features that a provider supports. The protocols are those of `iarnet.providers.base`.
          *
          *     Attributes:
+         *         workloads: The kinds of workload that it runs.
+         *         disk_limit: How a task's disk limit is enforced: by the platform (`native`), by periodic calls of
+         *             `DiskMeasurement` (`measured`), or not at all (`none`).
+         *         task_files: It implements `TaskFiles`.
          *         publish_ports: It implements `HostPorts`.
          *         image_store: It implements `ImageStore`.
          *         image_delivery: How the node's images reach it: by `transfer`, through a `registry`, or not at all (`none`)
@@ -7746,6 +7885,24 @@ export interface components {
          *         lowest_port: The lowest port that the gateway may bind.
          */
         ProviderCapabilities: {
+            /**
+             * Workloads
+             * @default [
+             *       "container"
+             *     ]
+             */
+            workloads: ("container" | "process" | "vm")[];
+            /**
+             * Disk Limit
+             * @default none
+             * @enum {string}
+             */
+            disk_limit: "none" | "measured" | "native";
+            /**
+             * Task Files
+             * @default false
+             */
+            task_files: boolean;
             /**
              * Volumes
              * @default true
@@ -7894,7 +8051,7 @@ export interface components {
          * ProviderHealth
          * @description Result of a provider's connectivity check. `problem` and `hint` are set if it is unreachable.
          *
-         *     Permissions are checked only when a provider is added or tested.
+         *     Permissions and prerequisites are checked only when a provider is added or tested.
          */
         ProviderHealth: {
             /** Reachable */
@@ -7925,6 +8082,11 @@ export interface components {
              * @default []
              */
             missing_permissions: components["schemas"]["MissingPermission"][];
+            /**
+             * Missing Prerequisites
+             * @default []
+             */
+            missing_prerequisites: components["schemas"]["MissingPrerequisite"][];
         };
         /**
          * ProviderInfo
@@ -7946,7 +8108,7 @@ export interface components {
              * Type
              * @enum {string}
              */
-            type: "docker" | "kubernetes" | "process" | "vm" | "peer" | "memory";
+            type: "docker" | "kubernetes" | "process" | "qemu" | "vm" | "peer" | "memory";
             /**
              * Origin
              * @default internal
@@ -8002,6 +8164,11 @@ export interface components {
             };
             /**
              * @default {
+             *       "workloads": [
+             *         "container"
+             *       ],
+             *       "disk_limit": "none",
+             *       "task_files": false,
              *       "volumes": true,
              *       "publish_ports": true,
              *       "gpu": false,
@@ -8062,8 +8229,9 @@ export interface components {
          * @description Connection details of a provider. It is stored with the names of secrets, never with their values.
          *
          *     For Docker, use `tcp://host:2376` with `config.ca_cert`, `config.client_cert` and the secret `client_key`, or
-         *     `ssh://user@host` with the secret `ssh_key`. For Kubernetes, use the secret `kubeconfig`, or `https://host:6443`
-         *     with the secret `token`, or `config.in_cluster`. A credential that is submitted in `config` is moved to a secret.
+         *     `ssh://user@host` with the secret `ssh_key`, which is also the way to a machine of the type `vm`. For Kubernetes,
+         *     use the secret `kubeconfig`, or `https://host:6443` with the secret `token`, or `config.in_cluster`. A credential
+         *     that is submitted in `config` is moved to a secret.
          */
         ProviderRegistration: {
             /**
@@ -8077,7 +8245,7 @@ export interface components {
              * Type
              * @enum {string}
              */
-            type: "docker" | "kubernetes" | "process" | "vm" | "peer" | "memory";
+            type: "docker" | "kubernetes" | "process" | "qemu" | "vm" | "peer" | "memory";
             /**
              * Url
              * @default
@@ -8427,7 +8595,7 @@ export interface components {
         };
         /**
          * ResourceForm
-         * @description A Docker engine or a Kubernetes cluster to register. The type `vm` is refused, because it does not exist yet.
+         * @description A Docker engine, a Kubernetes cluster, or an existing machine that is reached over SSH (`vm`) to register.
          *
          *     `token` is the credential for `url`: a cluster's bearer token, the private key for `ssh://`, or the client key for
          *     `tcp://`. `config` holds the other options of a provider, such as `ca_cert`. `id` defaults to one derived from
@@ -9297,6 +9465,339 @@ export interface components {
             outdated_apps: string[];
         };
         /**
+         * Task
+         * @description A submitted task.
+         *
+         *     Attributes:
+         *         spec: As submitted, with the node's defaults filled in, and without `depends_on`.
+         *         dependencies: The IDs of the tasks that must succeed first.
+         *         index: Its position in an array, from 0.
+         *         fingerprint: A hash of the submission, which detects a reused idempotency key.
+         *         message: Why it waits, or what currently hinders it.
+         *         error: Why it did not succeed.
+         *         exit_code: That of the last attempt, once the task has finished; null if no program exited.
+         */
+        Task: {
+            /**
+             * Id
+             * @example 3f9a1c07be52
+             */
+            id: string;
+            spec: components["schemas"]["TaskSpec"];
+            /**
+             * Dependencies
+             * @default []
+             */
+            dependencies: string[];
+            /**
+             * Index
+             * @default 0
+             */
+            index: number;
+            /**
+             * Fingerprint
+             * @default
+             */
+            fingerprint: string;
+            /** Actor */
+            actor: string;
+            /** State */
+            state: ("blocked" | "queued" | "starting" | "running" | "skipped") | ("succeeded" | "failed" | "timed_out" | "stopped" | "lost");
+            /**
+             * Message
+             * @default
+             */
+            message: string;
+            error: components["schemas"]["TaskError"] | null;
+            /** Exit Code */
+            exit_code: number | null;
+            /**
+             * Is Stop Requested
+             * @default false
+             */
+            is_stop_requested: boolean;
+            /**
+             * Attempts
+             * @default []
+             */
+            attempts: components["schemas"]["TaskAttempt"][];
+            /**
+             * Created At
+             * Format: date-time
+             * @example 2026-12-24T18:00:00Z
+             */
+            created_at: string;
+            /** Finished At */
+            finished_at: string | null;
+        };
+        /**
+         * TaskAttempt
+         * @description One execution of a task on one provider.
+         *
+         *     `outcome` is stored as soon as it is decided, before the instance is stopped or removed. With `is_retained`, the
+         *     instance stays until the task is removed.
+         */
+        TaskAttempt: {
+            /** Number */
+            number: number;
+            /** Provider Id */
+            provider_id: string;
+            /** Instance */
+            instance: string;
+            /**
+             * Assigned At
+             * Format: date-time
+             * @example 2026-12-24T18:00:00Z
+             */
+            assigned_at: string;
+            /** Started At */
+            started_at: string | null;
+            /** Finished At */
+            finished_at: string | null;
+            /** Outcome */
+            outcome: ("succeeded" | "failed" | "timed_out" | "stopped" | "lost") | null;
+            /** Exit Code */
+            exit_code: number | null;
+            error: components["schemas"]["TaskError"] | null;
+            /**
+             * Is Retained
+             * @default false
+             */
+            is_retained: boolean;
+        };
+        /**
+         * TaskError
+         * @description Why an attempt or a task did not succeed. `code` is a stable error code.
+         */
+        TaskError: {
+            /** Code */
+            code: string;
+            /** Message */
+            message: string;
+            /**
+             * Where
+             * @default
+             */
+            where: string;
+            /**
+             * Hint
+             * @default
+             */
+            hint: string;
+        };
+        /**
+         * TaskList
+         * @description List of tasks.
+         */
+        TaskList: {
+            /** Tasks */
+            tasks: components["schemas"]["Task"][];
+        };
+        /**
+         * TaskLog
+         * @description Lines of a task's output, oldest first.
+         */
+        TaskLog: {
+            /** Lines */
+            lines: components["schemas"]["TaskLogLine"][];
+        };
+        /**
+         * TaskLogLine
+         * @description A line of a task's output. `offset` is the size in bytes of the task's log up to and including this line.
+         */
+        TaskLogLine: {
+            /** Offset */
+            offset: number;
+            /** Attempt */
+            attempt: number;
+            /**
+             * Time
+             * Format: date-time
+             * @example 2026-12-24T18:00:00Z
+             */
+            time: string;
+            /**
+             * Stream
+             * @default stdout
+             * @enum {string}
+             */
+            stream: "stdout" | "stderr";
+            /** Text */
+            text: string;
+        };
+        /**
+         * TaskPage
+         * @description A page of tasks. `counts` covers all tasks, by state. Pass `next` as `before` to get the next page.
+         */
+        TaskPage: {
+            /** Tasks */
+            tasks: components["schemas"]["Task"][];
+            /** Counts */
+            counts: {
+                [key: string]: number;
+            };
+            /** Next */
+            next: string | null;
+        };
+        /**
+         * TaskQueue
+         * @description The queued tasks in the order in which they are served, followed by those that wait for dependencies.
+         */
+        TaskQueue: {
+            /** Tasks */
+            tasks: components["schemas"]["Task"][];
+            /** Active */
+            active: number;
+            /** Max Concurrent */
+            max_concurrent: number;
+        };
+        /**
+         * TaskResources
+         * @description A task's reservation and limits, in the units of `Resources`. Zero storage means no disk limit.
+         */
+        TaskResources: {
+            /**
+             * Cpu Millis
+             * @default 1000
+             */
+            cpu_millis: number;
+            /**
+             * Memory Bytes
+             * @default 268435456
+             */
+            memory_bytes: number;
+            /**
+             * Storage Bytes
+             * @default 0
+             */
+            storage_bytes: number;
+            /**
+             * Gpu Millis
+             * @default 0
+             */
+            gpu_millis: number;
+        };
+        /**
+         * TaskSpec
+         * @description The description of a task.
+         *
+         *     Attributes:
+         *         name: Names the task in listings, and in `depends_on` of the same submission.
+         *         image: A container image, or the disk image of a virtual machine. A process has none.
+         *         command: The argument vector. Empty selects the image's default.
+         *         secrets: Environment variables whose values are stored secrets, as variable name to secret name.
+         *         timeout_s: Limit on the run time of each attempt. Zero means none, and null selects `tasks.timeout`.
+         *         retries: How often a failed attempt is repeated.
+         *         priority: Higher priorities start first.
+         *         cleanup: Remove the instance when the task ends, rather than with the task. Null selects `tasks.cleanup`.
+         *         count: Makes an array of this many tasks, each with its own `IARNET_TASK_INDEX`.
+         *         depends_on: Tasks that must succeed first: names in the same submission, or IDs.
+         */
+        TaskSpec: {
+            /** Name */
+            name: string | null;
+            /**
+             * Type
+             * @default container
+             * @enum {string}
+             */
+            type: "container" | "process" | "vm";
+            /**
+             * Image
+             * @default
+             * @example busybox:stable
+             */
+            image: string;
+            /**
+             * Command
+             * @default []
+             * @example [
+             *       "echo",
+             *       "hello"
+             *     ]
+             */
+            command: string[];
+            /** Entrypoint */
+            entrypoint: string[] | null;
+            /**
+             * Env
+             * @default {}
+             */
+            env: {
+                [key: string]: string;
+            };
+            /**
+             * Secrets
+             * @default {}
+             */
+            secrets: {
+                [key: string]: string;
+            };
+            /** Working Dir */
+            working_dir: string | null;
+            /** User */
+            user: string | null;
+            /**
+             * @default {
+             *       "cpu_millis": 1000,
+             *       "memory_bytes": 268435456,
+             *       "storage_bytes": 0,
+             *       "gpu_millis": 0
+             *     }
+             */
+            resources: components["schemas"]["TaskResources"];
+            /**
+             * @default {
+             *       "providers": [],
+             *       "regions": [],
+             *       "labels": {},
+             *       "spread": false
+             *     }
+             */
+            placement: components["schemas"]["PlacementConstraints"];
+            /** Timeout S */
+            timeout_s: number | null;
+            /**
+             * Stop Grace Period S
+             * @default 10
+             */
+            stop_grace_period_s: number;
+            /**
+             * Retries
+             * @default 0
+             */
+            retries: number;
+            /**
+             * Priority
+             * @default 0
+             */
+            priority: number;
+            /** Cleanup */
+            cleanup: boolean | null;
+            /**
+             * Count
+             * @default 1
+             */
+            count: number;
+            /**
+             * Depends On
+             * @default []
+             */
+            depends_on: string[];
+        };
+        /**
+         * TaskSubmission
+         * @description Tasks that are accepted or refused together.
+         *
+         *     Repeating a submission with the same `idempotency_key` returns the tasks of the first one, as long as they exist.
+         */
+        TaskSubmission: {
+            /** Tasks */
+            tasks: components["schemas"]["TaskSpecInput"][];
+            /** Idempotency Key */
+            idempotency_key?: string | null;
+        };
+        /**
          * Timeline
          * @description The steps and operations that a change has started.
          *
@@ -9737,8 +10238,9 @@ export interface components {
          * @description Connection details of a provider. It is stored with the names of secrets, never with their values.
          *
          *     For Docker, use `tcp://host:2376` with `config.ca_cert`, `config.client_cert` and the secret `client_key`, or
-         *     `ssh://user@host` with the secret `ssh_key`. For Kubernetes, use the secret `kubeconfig`, or `https://host:6443`
-         *     with the secret `token`, or `config.in_cluster`. A credential that is submitted in `config` is moved to a secret.
+         *     `ssh://user@host` with the secret `ssh_key`, which is also the way to a machine of the type `vm`. For Kubernetes,
+         *     use the secret `kubeconfig`, or `https://host:6443` with the secret `token`, or `config.in_cluster`. A credential
+         *     that is submitted in `config` is moved to a secret.
          */
         ProviderRegistrationInput: {
             /**
@@ -9752,7 +10254,7 @@ export interface components {
              * Type
              * @enum {string}
              */
-            type: "docker" | "kubernetes" | "process" | "vm" | "peer" | "memory";
+            type: "docker" | "kubernetes" | "process" | "qemu" | "vm" | "peer" | "memory";
             /**
              * Url
              * @default
@@ -9819,6 +10321,171 @@ export interface components {
             storage_bytes?: number | null;
             /** Gpu Millis */
             gpu_millis?: number | null;
+        };
+        /**
+         * TaskSpec
+         * @description The description of a task.
+         *
+         *     Attributes:
+         *         name: Names the task in listings, and in `depends_on` of the same submission.
+         *         image: A container image, or the disk image of a virtual machine. A process has none.
+         *         command: The argument vector. Empty selects the image's default.
+         *         secrets: Environment variables whose values are stored secrets, as variable name to secret name.
+         *         timeout_s: Limit on the run time of each attempt. Zero means none, and null selects `tasks.timeout`.
+         *         retries: How often a failed attempt is repeated.
+         *         priority: Higher priorities start first.
+         *         cleanup: Remove the instance when the task ends, rather than with the task. Null selects `tasks.cleanup`.
+         *         count: Makes an array of this many tasks, each with its own `IARNET_TASK_INDEX`.
+         *         depends_on: Tasks that must succeed first: names in the same submission, or IDs.
+         */
+        TaskSpecInput: {
+            /** Name */
+            name?: string | null;
+            /**
+             * Type
+             * @default container
+             * @enum {string}
+             */
+            type?: "container" | "process" | "vm";
+            /**
+             * Image
+             * @default
+             * @example busybox:stable
+             */
+            image?: string;
+            /**
+             * Command
+             * @default []
+             * @example [
+             *       "echo",
+             *       "hello"
+             *     ]
+             */
+            command?: string[];
+            /** Entrypoint */
+            entrypoint?: string[] | null;
+            /**
+             * Env
+             * @default {}
+             */
+            env?: {
+                [key: string]: string;
+            };
+            /**
+             * Secrets
+             * @default {}
+             */
+            secrets?: {
+                [key: string]: string;
+            };
+            /** Working Dir */
+            working_dir?: string | null;
+            /** User */
+            user?: string | null;
+            /**
+             * @default {
+             *       "cpu_millis": 1000,
+             *       "memory_bytes": 268435456,
+             *       "storage_bytes": 0,
+             *       "gpu_millis": 0
+             *     }
+             */
+            resources?: components["schemas"]["TaskResourcesInput"];
+            /**
+             * @default {
+             *       "providers": [],
+             *       "regions": [],
+             *       "labels": {},
+             *       "spread": false
+             *     }
+             */
+            placement?: components["schemas"]["PlacementConstraintsInput"];
+            /** Timeout S */
+            timeout_s?: number | null;
+            /**
+             * Stop Grace Period S
+             * @default 10
+             */
+            stop_grace_period_s?: number;
+            /**
+             * Retries
+             * @default 0
+             */
+            retries?: number;
+            /**
+             * Priority
+             * @default 0
+             */
+            priority?: number;
+            /** Cleanup */
+            cleanup?: boolean | null;
+            /**
+             * Count
+             * @default 1
+             */
+            count?: number;
+            /**
+             * Depends On
+             * @default []
+             */
+            depends_on?: string[];
+        };
+        /**
+         * TaskResources
+         * @description A task's reservation and limits, in the units of `Resources`. Zero storage means no disk limit.
+         */
+        TaskResourcesInput: {
+            /**
+             * Cpu Millis
+             * @default 1000
+             */
+            cpu_millis?: number;
+            /**
+             * Memory Bytes
+             * @default 268435456
+             */
+            memory_bytes?: number;
+            /**
+             * Storage Bytes
+             * @default 0
+             */
+            storage_bytes?: number;
+            /**
+             * Gpu Millis
+             * @default 0
+             */
+            gpu_millis?: number;
+        };
+        /**
+         * PlacementConstraints
+         * @description Restrictions on where a component runs. An empty field restricts nothing.
+         *
+         *     A provider must be one of `providers`, be in one of `regions`, and have all `labels`. `spread` distributes the
+         *     replicas evenly over the nodes of the eligible providers.
+         */
+        PlacementConstraintsInput: {
+            /**
+             * Providers
+             * @default []
+             */
+            providers?: string[];
+            /**
+             * Regions
+             * @default []
+             */
+            regions?: string[];
+            /**
+             * Labels
+             * @default {}
+             */
+            labels?: {
+                [key: string]: string;
+            };
+            /**
+             * Spread
+             * @default false
+             */
+            spread?: boolean;
         };
         /**
          * CodecPayloads
@@ -13883,6 +14550,228 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content?: never;
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    listTasks: {
+        parameters: {
+            query?: {
+                /** @description Only tasks in one of these states. */
+                state?: (("blocked" | "queued" | "starting" | "running" | "skipped") | ("succeeded" | "failed" | "timed_out" | "stopped" | "lost"))[];
+                limit?: number;
+                /** @description Only tasks that are older than this one. */
+                before?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["TaskPage"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    submitTasks: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["TaskSubmission"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            202: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["TaskList"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    getTaskQueue: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["TaskQueue"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    getTask: {
+        parameters: {
+            query?: {
+                /** @description Wait this long for the task to finish. */
+                wait_s?: number;
+            };
+            header?: never;
+            path: {
+                task_id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Task"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    removeTask: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                task_id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    stopTask: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                task_id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            202: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Task"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    getTaskLogs: {
+        parameters: {
+            query?: {
+                /** @description Start after the line with this offset. */
+                after?: number;
+                /** @description Start with the last lines. */
+                tail?: number;
+                follow?: boolean;
+            };
+            header?: never;
+            path: {
+                task_id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Server-sent events: log, task. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["TaskLog"];
+                    "text/event-stream": unknown;
+                };
             };
             default: {
                 headers: {
