@@ -12,6 +12,16 @@ test("a change affects its subject and the lists of its kind", () => {
   expect(listAffected({ reset: true })).toEqual(KEYS.slice(0, -1));
 });
 
+test("a change of a task affects that task and the lists of tasks", () => {
+  const keys = [
+    ["tasks", "queue"],
+    ["task", "a1"],
+    ["task", "b2"],
+    ["app", "a1"],
+  ];
+  expect(keys.filter((key) => isAffected(key, { changes: [{ kind: "task", name: "a1" }] }))).toEqual(keys.slice(0, 2));
+});
+
 test("changes during a request neither cancel it nor get lost", async () => {
   const client = new QueryClient();
   const invalidate = createInvalidator(client);

@@ -3,17 +3,17 @@ import type { Query, QueryClient, QueryKey } from "@tanstack/react-query";
 /** A message of `WS /api/v1/changes`. OpenAPI cannot describe WebSocket messages. */
 export interface ChangeMessage {
   reset?: boolean;
-  changes?: { kind: "app" | "provider" | "peer"; name: string }[];
+  changes?: { kind: "app" | "provider" | "peer" | "task"; name: string }[];
 }
 
-const LIVE_KEYS: readonly unknown[] = ["node", "apps", "app", "providers", "peers"];
-const LIST_KEYS = { app: "apps", provider: "providers", peer: "peers" };
+const LIVE_KEYS: readonly unknown[] = ["node", "apps", "app", "providers", "peers", "tasks", "task"];
+const LIST_KEYS = { app: "apps", provider: "providers", peer: "peers", task: "tasks" };
 
 /** Return whether a message makes the query with this key stale. */
 export function isAffected(key: QueryKey, message: ChangeMessage): boolean {
   if (message.reset) return LIVE_KEYS.includes(key[0]);
   return (message.changes ?? []).some(
-    ({ kind, name }) => key[0] === LIST_KEYS[kind] || (kind === "app" && key[0] === "app" && key[1] === name),
+    ({ kind, name }) => key[0] === LIST_KEYS[kind] || (key[0] === kind && key[1] === name),
   );
 }
 

@@ -19,7 +19,7 @@ import {
 import { useT } from "./locales";
 import { reloadResources } from "./queries";
 
-/** Ask for a Docker engine or a Kubernetes cluster, test the connection, and register it. */
+/** Ask for a Docker engine, a Kubernetes cluster or a machine, test the connection, and register it. */
 export function AddResourceDialog({ onClose }: { onClose: () => void }) {
   const t = useT();
   const [form, setForm] = useState(EMPTY_FORM);
@@ -38,7 +38,7 @@ export function AddResourceDialog({ onClose }: { onClose: () => void }) {
   const errors: FormErrors = isSubmitted ? validateForm(form) : {};
   const describe = (field: keyof FormErrors) => errors[field] && t(`errors.${errors[field]}`);
   const { required, optional } = listOptions(form);
-  const isDocker = form.type === "docker";
+  const isCluster = form.type === "kubernetes";
   const error = add.error ?? test.error;
 
   function change(changes: Partial<ResourceForm>) {
@@ -82,13 +82,14 @@ export function AddResourceDialog({ onClose }: { onClose: () => void }) {
         <Field label={t("form.id")} hint={t("form.idHint")} error={describe("id")}>
           <Input className="font-mono" value={resolveId(form)} onChange={(e) => change({ id: e.target.value })} />
         </Field>
-        <Field label={t("form.type")} className={isDocker ? "sm:col-span-2" : undefined}>
+        <Field label={t("form.type")} className={isCluster ? undefined : "sm:col-span-2"}>
           <Select value={form.type} onChange={(event) => change({ type: event.target.value as ResourceForm["type"] })}>
             <option value="docker">{t("types.docker")}</option>
             <option value="kubernetes">{t("types.kubernetes")}</option>
+            <option value="vm">{t("types.vm")}</option>
           </Select>
         </Field>
-        {!isDocker && (
+        {isCluster && (
           <Field label={t("form.authentication")}>
             <Select
               value={form.authentication}
@@ -102,13 +103,13 @@ export function AddResourceDialog({ onClose }: { onClose: () => void }) {
       </div>
       {needsUrl(form) && (
         <Field
-          label={t(isDocker ? "form.url" : "form.serverUrl")}
-          hint={isDocker && t("form.urlHint")}
+          label={t(isCluster ? "form.serverUrl" : "form.url")}
+          hint={!isCluster && t(form.type === "vm" ? "form.machineHint" : "form.urlHint")}
           error={describe("url")}
         >
           <Input
             className="font-mono"
-            placeholder={isDocker ? "ssh://user@host" : "https://host:6443"}
+            placeholder={isCluster ? "https://host:6443" : "ssh://user@host"}
             value={form.url}
             onChange={(event) => change({ url: event.target.value })}
           />

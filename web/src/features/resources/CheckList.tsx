@@ -23,7 +23,7 @@ export function CheckList({ checks }: { checks: readonly Schemas["ConnectionChec
           return (
             <li key={name} className="flex items-start gap-2.5 px-3 py-2">
               <Icon className={cn("mt-0.5 size-4 shrink-0", color)} />
-              <span className="w-20 shrink-0 font-medium">{t(`checks.${name}`)}</span>
+              <span className="w-22 shrink-0 font-medium">{t(`checks.${name}`)}</span>
               <span className="min-w-0 flex-1 text-muted wrap-anywhere">
                 {status !== "failed" && `${message} ${hint}`}
               </span>

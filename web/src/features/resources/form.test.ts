@@ -28,6 +28,13 @@ test("each way of connecting requires its own fields", () => {
   });
 });
 
+test("a VM is reached only over SSH", () => {
+  const machine: ResourceForm = { ...ENGINE, type: "vm", options: { ssh_key: "k" } };
+  expect(validateForm(machine)).toEqual({});
+  expect(buildRequest(machine)).toMatchObject({ type: "vm", url: ENGINE.url, config: { ssh_key: "k" } });
+  expect(validateForm({ ...machine, url: "tcp://box:2376" })).toEqual({ url: "machineUrl" });
+});
+
 test("a credential for another way of connecting is never sent", () => {
   expect(buildRequest({ ...ENGINE, options: { token: "t", ssh_key: "k\n" } }).config).toEqual({ ssh_key: "k" });
 });

@@ -13,10 +13,19 @@ const OPTION_FILES = {
   namespace: "",
 };
 
+const URL_RULES = {
+  docker: [/^((ssh|tcp):\/\/[^\s/]+\/?|unix:\/\/\/.+)$/, "dockerUrl"],
+  kubernetes: [/^https?:\/\/[^\s/]+\S*$/, "clusterUrl"],
+  vm: [/^ssh:\/\/[^\s/]+\S*$/, "machineUrl"],
+} as const;
+
 export type OptionKey = keyof typeof OPTION_FILES;
 export type Options = Partial<Record<OptionKey, string>>;
 export type FormErrors = Partial<
-  Record<OptionKey | "name" | "id" | "url" | "labels", "required" | "id" | "dockerUrl" | "clusterUrl" | "labels">
+  Record<
+    OptionKey | "name" | "id" | "url" | "labels",
+    "required" | "id" | "dockerUrl" | "machineUrl" | "clusterUrl" | "labels"
+  >
 >;
 
 /** What describes a resource. `labels` has one `key=value` per line. */
@@ -29,7 +38,7 @@ export interface Details {
 
 /** The add dialog's input. `id` is null until the user overrides the derived one. */
 export interface ResourceForm extends Details {
-  type: "docker" | "kubernetes";
+  type: "docker" | "kubernetes" | "vm";
   authentication: "token" | "kubeconfig";
   id: string | null;
   url: string;
@@ -55,7 +64,7 @@ export function isOptionKey(key: string): key is OptionKey {
 
 /** Return whether the form needs a URL. A kubeconfig names its own server. */
 export function needsUrl(form: ResourceForm): boolean {
-  return form.type === "docker" || form.authentication === "token";
+  return form.type !== "kubernetes" || form.authentication === "token";
 }
 
 /** Return the options that apply to the chosen way of connecting. */
@@ -63,7 +72,7 @@ export function listOptions(form: ResourceForm): { required: OptionKey[]; option
   if (form.type === "kubernetes") {
     return { required: [form.authentication], optional: needsUrl(form) ? ["ca_cert", "namespace"] : ["namespace"] };
   }
-  const url = form.url.trim();
+  const url = form.type === "vm" ? "ssh://" : form.url.trim();
   if (url.startsWith("tcp://")) return { required: ["ca_cert", "client_cert", "client_key"], optional: [] };
   return { required: [], optional: url.startsWith("ssh://") ? ["ssh_key", "known_hosts"] : [] };
 }
@@ -96,10 +105,7 @@ export function validateDetails(details: Details): FormErrors {
 /** Return the problems of the add dialog's input, by field. */
 export function validateForm(form: ResourceForm): FormErrors {
   const errors = validateDetails(form);
-  const [pattern, problem] =
-    form.type === "docker"
-      ? [/^((ssh|tcp):\/\/[^\s/]+\/?|unix:\/\/\/.+)$/, "dockerUrl" as const]
-      : [/^https?:\/\/[^\s/]+\S*$/, "clusterUrl" as const];
+  const [pattern, problem] = URL_RULES[form.type];
   if (!/^[a-z0-9][a-z0-9-]{0,62}$/.test(resolveId(form))) errors.id = "id";
   if (needsUrl(form) && !pattern.test(form.url.trim())) errors.url = problem;
   for (const key of listOptions(form).required) {
