@@ -21,7 +21,9 @@ HASHED_FIELDS: Mapping[str, tuple[str, ...]] = {
         "image_volumes",
         "singleton",
         "workload",
+        "vm",
     ),
+    "VmOptions": ("cloud_init", "boot_timeout_s"),
     "BuildSpec": ("context", "dockerfile", "dockerfile_inline", "target", "args", "overlay"),
     "ContainerOptions": (
         *("network", "hostname", "domain", "extra_hosts", "dns", "dns_search", "dns_options", "init", "tty", "stdin"),

@@ -10,6 +10,7 @@ from iarnet.models.container import ContainerFile, ContainerOptions, HostName
 from iarnet.models.hashing import compute_hash
 from iarnet.models.listen_address import HostIp
 from iarnet.models.resources import Resources
+from iarnet.models.virtual_machine import VmOptions
 from iarnet.models.volume import build_volume_key, parse_image_volume_key
 from iarnet.models.workload import WorkloadType, is_task_app
 
@@ -31,7 +32,8 @@ class InstanceSpec(Value):
     `ServedPort`). `network_size` is the peak number of concurrent instances of the app, including this one.
     `secret_versions` holds the version of each secret by name, so that a rotation changes the hash. `singleton` is
     set only for a platform that replaces instances by itself, which must then never run two at the same time.
-    `workload` tells how to interpret `image` and `command`; only tasks are anything but containers.
+    `workload` tells how to interpret `image` and `command`; only tasks are anything but containers. Every port of
+    a task is published, and the provider allocates the host ports that are not set.
     """
 
     name: str = Field(pattern=r"^[a-z0-9][a-z0-9-]{0,120}$")
@@ -62,6 +64,7 @@ class InstanceSpec(Value):
     secret_versions: dict[str, str] = {}
     singleton: bool = False
     workload: WorkloadType = "container"
+    vm: VmOptions = VmOptions()
 
     @property
     def spec_hash(self) -> str:

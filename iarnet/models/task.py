@@ -8,7 +8,9 @@ from iarnet.errors import IarnetError
 from iarnet.models.base import STRICT_NUMBER, ComponentName, StrictBoolean, Timestamp, Value, WorkflowRequest
 from iarnet.models.component import EnvName, PlacementConstraints
 from iarnet.models.container import DEFAULT_STOP_GRACE_PERIOD_S, ContainerPath
+from iarnet.models.instance import PortBinding
 from iarnet.models.resources import MIB, Resources
+from iarnet.models.virtual_machine import ForwardedPort, VmOptions
 from iarnet.models.workload import WorkloadType
 
 MAX_SUBMISSION_SIZE = 1000
@@ -49,6 +51,8 @@ class TaskSpec(Value):
         image: A container image, or the disk image of a virtual machine. A process has none.
         command: The argument vector. Empty selects the image's default.
         secrets: Environment variables whose values are stored secrets, as variable name to secret name.
+        vm: Options of a virtual machine.
+        ports: The ports of a virtual machine to publish. The attempt shows their host ports.
         timeout_s: Limit on the run time of each attempt. Zero means none, and null selects `tasks.timeout`.
         retries: How often a failed attempt is repeated.
         priority: Higher priorities start first.
@@ -66,6 +70,8 @@ class TaskSpec(Value):
     secrets: dict[EnvName, _Reference] = Field(default={}, max_length=64)
     working_dir: ContainerPath | None = None
     user: _Reference | None = None
+    vm: VmOptions = VmOptions()
+    ports: tuple[ForwardedPort, ...] = Field(default=(), max_length=32)
     resources: TaskResources = TaskResources()
     placement: PlacementConstraints = PlacementConstraints()
     timeout_s: Annotated[float, Field(ge=0, le=MAX_TIMEOUT_S), STRICT_NUMBER] | None = None
@@ -85,6 +91,11 @@ class TaskSpec(Value):
         for name in _INAPPLICABLE_FIELDS[self.type]:
             if getattr(self, name) != TaskSpec.model_fields[name].default:
                 raise ValueError(f"{name} does not apply to a task of type {self.type}")
+        if self.type == "vm" and not self.command and (self.env or self.secrets):
+            raise ValueError("env and secrets are passed to the command, and this virtual machine has none")
+        fixed = [port.host_port for port in self.ports if port.host_port]
+        if len(set(fixed)) < len(fixed) or (fixed and self.count > 1):
+            raise ValueError("a host port can be published only once; omit host_port to have one allocated")
         if self.placement.spread:
             raise ValueError("placement.spread does not apply to tasks")
         if both := self.env.keys() & self.secrets.keys():
@@ -93,8 +104,8 @@ class TaskSpec(Value):
 
 
 _INAPPLICABLE_FIELDS: dict[WorkloadType, tuple[str, ...]] = {
-    "container": (),
-    "process": ("image", "entrypoint", "user", "working_dir"),
+    "container": ("vm", "ports"),
+    "process": ("image", "entrypoint", "user", "working_dir", "vm", "ports"),
     "vm": ("entrypoint", "user", "working_dir"),
 }
 
@@ -127,7 +138,7 @@ class TaskAttempt(Value):
     """One execution of a task on one provider.
 
     `outcome` is stored as soon as it is decided, before the instance is stopped or removed. With `is_retained`, the
-    instance stays until the task is removed.
+    instance stays until the task is removed. `ports` are published on the provider's host while the attempt runs.
     """
 
     number: int
@@ -140,6 +151,7 @@ class TaskAttempt(Value):
     exit_code: int | None = None
     error: TaskError | None = None
     is_retained: bool = False
+    ports: tuple[PortBinding, ...] = ()
 
 
 class Task(Value):

@@ -38,6 +38,7 @@ def build_task_demand(spec: TaskSpec) -> PlacementDemand:
         resources=spec.resources.to_resources(),
         workload=spec.type,
         needs_disk_limit=spec.resources.storage_bytes > 0,
+        needs_publish=bool(spec.ports),
         needs_secrets=bool(spec.secrets),
         constraints=spec.placement,
     )

@@ -4,7 +4,7 @@ from datetime import datetime
 
 from iarnet.models.component import EnvVar
 from iarnet.models.container import ContainerOptions
-from iarnet.models.instance import Instance, InstanceSpec
+from iarnet.models.instance import Instance, InstanceSpec, PortBinding
 from iarnet.models.lease import Lease
 from iarnet.models.quantity import format_size
 from iarnet.models.task import Task, TaskAttempt, TaskError, TaskOutcome
@@ -21,9 +21,10 @@ def begin_attempt(task: Task, provider_id: str, now: datetime) -> Task:
     return task.model_copy(update={"state": "starting", "message": "", "attempts": (*task.attempts, attempt)})
 
 
-def mark_running(task: Task, started_at: datetime) -> Task:
-    """Return the task after its instance has started."""
-    started = task.update_attempt(started_at=task.attempts[-1].started_at or started_at)
+def mark_running(task: Task, started_at: datetime, ports: tuple[PortBinding, ...] = ()) -> Task:
+    """Return the task after its instance has started with these ports."""
+    published = tuple(port for port in ports if port.host_port)
+    started = task.update_attempt(started_at=task.attempts[-1].started_at or started_at, ports=published)
     return started.model_copy(update={"state": "running", "message": ""})
 
 
@@ -128,6 +129,8 @@ def build_task_instance(task: Task, owner: str, network_size: int) -> InstanceSp
             *(EnvVar(name=name, secret=secret) for name, secret in spec.secrets.items()),
         ),
         resources=spec.resources.to_resources(),
+        vm=spec.vm,
+        ports=tuple(PortBinding(**dict(port)) for port in spec.ports),
         user=spec.user,
         working_dir=spec.working_dir,
         network_size=network_size,

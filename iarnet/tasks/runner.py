@@ -136,7 +136,8 @@ class TaskRunner:
         fault_injection.crash_if_fault_armed("task.started")
         # The node's own clock, because the timeout is measured with it.
         now = self.clock()
-        return await self.store.tasks.update(task.id, lambda current: lifecycle.mark_running(current, now))
+        ports = instance.ports
+        return await self.store.tasks.update(task.id, lambda current: lifecycle.mark_running(current, now, ports))
 
     async def _deploy(self, task: Task, spec: InstanceSpec, provider: Provider) -> Instance:
         if task.is_stop_requested:

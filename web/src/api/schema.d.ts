@@ -6385,6 +6385,20 @@ export interface components {
             unlisted: number;
         };
         /**
+         * ForwardedPort
+         * @description A TCP port of a guest that is published on the host.
+         *
+         *     Without `host_port`, a free one is allocated. `host_ip` limits it to one IPv4 address of the host.
+         */
+        ForwardedPort: {
+            /** Port */
+            port: number;
+            /** Host Port */
+            host_port: number | null;
+            /** Host Ip */
+            host_ip: string | null;
+        };
+        /**
          * GitSource
          * @description A Git repository and the part of it to deploy.
          *
@@ -6606,7 +6620,8 @@ export interface components {
          *     `ServedPort`). `network_size` is the peak number of concurrent instances of the app, including this one.
          *     `secret_versions` holds the version of each secret by name, so that a rotation changes the hash. `singleton` is
          *     set only for a platform that replaces instances by itself, which must then never run two at the same time.
-         *     `workload` tells how to interpret `image` and `command`; only tasks are anything but containers.
+         *     `workload` tells how to interpret `image` and `command`; only tasks are anything but containers. Every port of
+         *     a task is published, and the provider allocates the host ports that are not set.
          */
         InstanceSpec: {
             /** Name */
@@ -6745,6 +6760,12 @@ export interface components {
              * @enum {string}
              */
             workload: "container" | "process" | "vm";
+            /**
+             * @default {
+             *       "cloud_init": ""
+             *     }
+             */
+            vm: components["schemas"]["VmOptions"];
         };
         /**
          * InstanceUsage
@@ -9535,7 +9556,7 @@ export interface components {
          * @description One execution of a task on one provider.
          *
          *     `outcome` is stored as soon as it is decided, before the instance is stopped or removed. With `is_retained`, the
-         *     instance stays until the task is removed.
+         *     instance stays until the task is removed. `ports` are published on the provider's host while the attempt runs.
          */
         TaskAttempt: {
             /** Number */
@@ -9564,6 +9585,11 @@ export interface components {
              * @default false
              */
             is_retained: boolean;
+            /**
+             * Ports
+             * @default []
+             */
+            ports: components["schemas"]["PortBinding"][];
         };
         /**
          * TaskError
@@ -9686,6 +9712,8 @@ export interface components {
          *         image: A container image, or the disk image of a virtual machine. A process has none.
          *         command: The argument vector. Empty selects the image's default.
          *         secrets: Environment variables whose values are stored secrets, as variable name to secret name.
+         *         vm: Options of a virtual machine.
+         *         ports: The ports of a virtual machine to publish. The attempt shows their host ports.
          *         timeout_s: Limit on the run time of each attempt. Zero means none, and null selects `tasks.timeout`.
          *         retries: How often a failed attempt is repeated.
          *         priority: Higher priorities start first.
@@ -9737,6 +9765,17 @@ export interface components {
             working_dir: string | null;
             /** User */
             user: string | null;
+            /**
+             * @default {
+             *       "cloud_init": ""
+             *     }
+             */
+            vm: components["schemas"]["VmOptions"];
+            /**
+             * Ports
+             * @default []
+             */
+            ports: components["schemas"]["ForwardedPort"][];
             /**
              * @default {
              *       "cpu_millis": 1000,
@@ -10047,6 +10086,25 @@ export interface components {
             compose_files?: string[];
         };
         /**
+         * VmOptions
+         * @description How a guest is configured and started.
+         *
+         *     Attributes:
+         *         cloud_init: User data for cloud-init, either a `#cloud-config` document or a script. It is stored with the
+         *             task in plain text, and applied before the task's command runs.
+         *         boot_timeout_s: The time within which cloud-init must start in the guest. Zero means no limit, which a guest
+         *             without cloud-init needs, and null selects `vm.boot_timeout`.
+         */
+        VmOptions: {
+            /**
+             * Cloud Init
+             * @default
+             */
+            cloud_init: string;
+            /** Boot Timeout S */
+            boot_timeout_s: number | null;
+        };
+        /**
          * Volume
          * @description A named directory that outlives its instances.
          *
@@ -10331,6 +10389,8 @@ export interface components {
          *         image: A container image, or the disk image of a virtual machine. A process has none.
          *         command: The argument vector. Empty selects the image's default.
          *         secrets: Environment variables whose values are stored secrets, as variable name to secret name.
+         *         vm: Options of a virtual machine.
+         *         ports: The ports of a virtual machine to publish. The attempt shows their host ports.
          *         timeout_s: Limit on the run time of each attempt. Zero means none, and null selects `tasks.timeout`.
          *         retries: How often a failed attempt is repeated.
          *         priority: Higher priorities start first.
@@ -10384,6 +10444,17 @@ export interface components {
             user?: string | null;
             /**
              * @default {
+             *       "cloud_init": ""
+             *     }
+             */
+            vm?: components["schemas"]["VmOptionsInput"];
+            /**
+             * Ports
+             * @default []
+             */
+            ports?: components["schemas"]["ForwardedPortInput"][];
+            /**
+             * @default {
              *       "cpu_millis": 1000,
              *       "memory_bytes": 268435456,
              *       "storage_bytes": 0,
@@ -10429,6 +10500,39 @@ export interface components {
              * @default []
              */
             depends_on?: string[];
+        };
+        /**
+         * VmOptions
+         * @description How a guest is configured and started.
+         *
+         *     Attributes:
+         *         cloud_init: User data for cloud-init, either a `#cloud-config` document or a script. It is stored with the
+         *             task in plain text, and applied before the task's command runs.
+         *         boot_timeout_s: The time within which cloud-init must start in the guest. Zero means no limit, which a guest
+         *             without cloud-init needs, and null selects `vm.boot_timeout`.
+         */
+        VmOptionsInput: {
+            /**
+             * Cloud Init
+             * @default
+             */
+            cloud_init?: string;
+            /** Boot Timeout S */
+            boot_timeout_s?: number | null;
+        };
+        /**
+         * ForwardedPort
+         * @description A TCP port of a guest that is published on the host.
+         *
+         *     Without `host_port`, a free one is allocated. `host_ip` limits it to one IPv4 address of the host.
+         */
+        ForwardedPortInput: {
+            /** Port */
+            port: number;
+            /** Host Port */
+            host_port?: number | null;
+            /** Host Ip */
+            host_ip?: string | null;
         };
         /**
          * TaskResources
