@@ -1,6 +1,6 @@
 """Routes that submit, list, stop and remove tasks, and read their output."""
 
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Iterable
 from typing import Annotated
 
 from fastapi import APIRouter, Body, Depends, Query
@@ -15,14 +15,13 @@ from api.streaming.sse import sse_openapi_responses, sse_response
 from iarnet.errors import AlreadyExists, Conflict, DependencyCycle, InsufficientCapacity, InvalidInput, NotFound
 from iarnet.models.access import Principal, Resource
 from iarnet.models.base import Value
-from iarnet.models.task import Task, TaskId, TaskLogLine, TaskState, TaskSubmission
+from iarnet.models.task import MAX_LOG_PAGE_LINES, Task, TaskId, TaskLogLine, TaskSpec, TaskState, TaskSubmission
 from iarnet.placement.task_queue import order_queue
 from iarnet.tasks.service import TaskService
 
 router = APIRouter(prefix="/api/v1/tasks", tags=["tasks"])
 
 _MAX_WAIT_S = 60
-_MAX_LINES = 10_000
 _READ = [require("task.read", "task")]
 _MANAGE = [require("task.manage", "task")]
 _EXAMPLE = {"tasks": [{"image": "busybox:stable", "command": ["echo", "hello"]}]}
@@ -63,9 +62,9 @@ async def _get_task_service(context: ContextDep) -> TaskService:
 TasksDep = Annotated[TaskService, Depends(_get_task_service)]
 
 
-def authorize_submission(principal: Principal, submission: TaskSubmission) -> None:
-    """Raise `Forbidden` if the submission has a process, unless the principal may run programs on a host."""
-    if any(spec.type == "process" for spec in submission.tasks):
+def authorize_specs(principal: Principal, specs: Iterable[TaskSpec]) -> None:
+    """Raise `Forbidden` if any spec is a process, unless the principal may run programs on a host."""
+    if any(spec.type == "process" for spec in specs):
         authorize(principal, "task.run_process", Resource(kind="task"))
 
 
@@ -81,7 +80,7 @@ async def submit_tasks(
     submission: Annotated[TaskSubmission, Body(examples=[_EXAMPLE])], tasks: TasksDep, principal: PrincipalDep
 ) -> TaskList:
     """Queue tasks, all or none, and return one for each element of each array. One that can never fit is refused."""
-    authorize_submission(principal, submission)
+    authorize_specs(principal, submission.tasks)
     return TaskList(tasks=await tasks.submit(submission, principal.name))
 
 
@@ -174,7 +173,7 @@ async def get_task_logs(
     context: ContextDep,
     tasks: TasksDep,
     after: Annotated[int | None, Query(ge=0, le=2**62, description="Start after the line with this offset.")] = None,
-    tail: Annotated[int | None, Query(ge=1, le=_MAX_LINES, description="Start with the last lines.")] = None,
+    tail: Annotated[int | None, Query(ge=1, le=MAX_LOG_PAGE_LINES, description="Start with the last lines.")] = None,
     follow: bool = False,
 ) -> TaskLog | StreamingResponse:
     """Return up to 10,000 lines of the retained output.
@@ -188,7 +187,7 @@ async def get_task_logs(
         after = last[0].offset
     if follow:
         return sse_response(_encode_events(tasks.follow(task_id, after or 0)))
-    return TaskLog(lines=await context.store.task_logs.read(task_id, after or 0, _MAX_LINES))
+    return TaskLog(lines=await context.store.task_logs.read(task_id, after or 0, MAX_LOG_PAGE_LINES))
 
 
 async def _encode_events(items: AsyncIterator[TaskLogLine | Task]) -> AsyncIterator[ServerSentEvent]:

@@ -14,6 +14,9 @@ from iarnet import errors
     EXIT_INTERRUPTED,
 ) = 0, 1, 2, 3, 4, 5, 6, 7, 130
 
+# Commands that exit with a task's code report everything else as timeout(1), `docker run` and shells do.
+EXIT_TASK_TIMED_OUT, EXIT_TASK_ERROR, EXIT_BROKEN_PIPE, EXIT_TASK_STOPPED = 124, 125, 141, 143
+
 _EXIT_CODES: tuple[tuple[type[errors.IarnetError], int], ...] = (
     (errors.NodeUnreachable, EXIT_UNREACHABLE),
     (errors.Cancelled, EXIT_CANCELLED),

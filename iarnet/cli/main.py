@@ -2,12 +2,13 @@
 
 import gc
 import os
+from collections.abc import Collection
 from importlib.metadata import version as installed_version
 from pathlib import Path
 from typing import Annotated, Any
 
 import typer
-from typer.core import TyperGroup
+from typer.core import TyperGroup, TyperOption
 from typer.main import get_command
 
 from iarnet.cli.commands import (
@@ -33,7 +34,10 @@ from iarnet.cli.commands import (
     reconcile,
     registries,
     repository,
+    run,
     secrets,
+    task_templates,
+    tasks,
     temporal,
     traffic,
     usage,
@@ -52,6 +56,7 @@ _EPILOG = "Global options: --json, --server, --token, --config, --data-dir. See 
 HELP_SECTIONS = {
     "Deploy": ("deploy", "import", "branches", "analyze", "plan", "export", "retry", "rollback", "cancel", "code"),
     "Manage applications": ("start", "stop", "restart", "scale", "exec", "delete", "env", "secrets", "volumes"),
+    "Tasks": ("run", "tasks"),
     "Inspect": ("apps", "status", "usage", "logs", "events", "why", "replay"),
     "Traffic": ("domains", "routes", "endpoints", "ca"),
     "Node and providers": (
@@ -79,7 +84,9 @@ class RootCommandGroup(TyperGroup):
 
     def parse_args(self, ctx: Any, args: list[str]) -> list[str]:
         """Move global options to the front, then parse."""
-        return super().parse_args(ctx, _hoist_global_options(args))
+        options = (each for each in self.commands["run"].params if isinstance(each, TyperOption))
+        run_options = {name for option in options if not option.is_flag for name in option.opts}
+        return super().parse_args(ctx, _hoist_global_options(args, run_options))
 
     def resolve_command(self, ctx: Any, args: list[str]) -> Any:
         """Look up a command, suggesting the equivalent of one that is known from other tools."""
@@ -213,8 +220,11 @@ def _build_app() -> typer.Typer:
     }
     for name, command in commands.items():
         root.command(name, cls=PlainHelpCommand, epilog=_EPILOG)(command)
-    root.command("exec", cls=PlainHelpCommand, context_settings={"allow_interspersed_args": False})(exec.exec_command)
+    options_first = {"allow_interspersed_args": False}
+    root.command("exec", cls=PlainHelpCommand, context_settings=options_first)(exec.exec_command)
+    root.command("run", cls=PlainHelpCommand, context_settings=options_first, epilog=_EPILOG)(run.run_task)
     for group in (
+        _build_tasks_group(),
         _build_group(
             "apps",
             "List and describe applications.",
@@ -311,6 +321,31 @@ def _build_app() -> typer.Typer:
     return root
 
 
+def _build_tasks_group() -> typer.Typer:
+    group = _build_group(
+        "tasks",
+        "List and manage tasks and their templates.",
+        ls=tasks.list_tasks,
+        show=tasks.show_task,
+        logs=tasks.show_task_logs,
+        queue=tasks.show_queue,
+        submit=tasks.submit_tasks,
+        wait=tasks.wait_for_tasks,
+        stop=tasks.stop_tasks,
+        rm=tasks.remove_tasks,
+    )
+    templates = _build_group(
+        "templates",
+        "List and manage task templates.",
+        ls=task_templates.list_templates,
+        show=task_templates.show_template,
+        set=task_templates.set_template,
+        rm=task_templates.delete_template,
+    )
+    group.add_typer(templates, name="templates")
+    return group
+
+
 def _build_group(name: str, summary: str, **commands: Any) -> typer.Typer:
     group = typer.Typer(
         name=name, help=f"{summary}\n\nThe default command is `ls`.", cls=DefaultListGroup, rich_markup_mode=None
@@ -320,19 +355,23 @@ def _build_group(name: str, summary: str, **commands: Any) -> typer.Typer:
     return group
 
 
-def _hoist_global_options(args: list[str]) -> list[str]:
+def _hoist_global_options(args: list[str], run_options: Collection[str]) -> list[str]:
     """Move global options to the front (`status shop --json` -> `--json status shop`).
 
-    Arguments after `--` or `exec` are left in place.
+    Arguments after `--`, `exec` or the image of `run` are left in place. `run_options` are those that take a value.
     """
     front: list[str] = []
     rest: list[str] = []
     remaining = list(args)
     while remaining:
         arg = remaining.pop(0)
-        if arg == "--" or (arg == "exec" and not rest):
+        is_run = rest[:1] == ["run"]
+        if arg == "--" or (arg == "exec" and not rest) or (is_run and not arg.startswith("-")):
             rest += [arg, *remaining]
             break
+        if is_run and arg in run_options and remaining:
+            rest += [arg, remaining.pop(0)]
+            continue
         name, equals, _ = arg.partition("=")
         if name not in GLOBAL_OPTIONS:
             rest.append(arg)

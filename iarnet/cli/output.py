@@ -15,7 +15,7 @@ from iarnet.errors import IarnetError
 
 _STATUS_STYLES = {
     "green": ("healthy", "completed", "kept", "succeeded", "running", "active", "alive", "ok", "ready"),
-    "bold red": ("failed", "fail", "unreachable", "dead", "revoked"),
+    "bold red": ("failed", "fail", "unreachable", "dead", "revoked", "timed_out", "lost"),
     "yellow": (
         "not released",
         "degraded",

@@ -16,6 +16,7 @@ from iarnet.models.workload import WorkloadType
 MAX_SUBMISSION_SIZE = 1000
 """The most tasks in one submission, counting each element of an array."""
 MAX_TIMEOUT_S = 365 * 86400
+MAX_LOG_PAGE_LINES = 10_000
 
 TaskId = Annotated[str, StringConstraints(pattern=r"^[a-z0-9]{1,32}$"), Field(examples=["3f9a1c07be52"])]
 TaskOutcome = Literal["succeeded", "failed", "timed_out", "stopped", "lost"]

@@ -28,6 +28,7 @@ from iarnet.models.resources import Resources
 from iarnet.models.sharing import PeerLease, Scope
 from iarnet.models.source import GitSource, SourceSnapshot
 from iarnet.models.task import Task, TaskLogLine, TaskState
+from iarnet.models.task_template import TaskTemplate
 from iarnet.models.traffic import Endpoint, EndpointState, Route, Service
 from iarnet.models.usage import UsagePoint, UsageReport
 from iarnet.models.volume import VolumeRecord
@@ -776,6 +777,24 @@ class TaskRepository(Protocol):
         """Record that workflows have been notified, unless their tasks have changed again."""
 
 
+class TaskTemplateRepository(Protocol):
+    """Storage of task templates."""
+
+    async def put(self, template: TaskTemplate) -> None:
+        """Create or replace the template with this name."""
+
+    async def get(self, name: str) -> TaskTemplate:
+        """Return a template, or raise `NotFound`."""
+        ...
+
+    async def delete(self, name: str) -> None:
+        """Delete a template if it exists."""
+
+    async def list_templates(self) -> list[TaskTemplate]:
+        """Return all templates, ordered by name."""
+        ...
+
+
 class TaskLogRepository(Protocol):
     """Storage of the output of tasks."""
 
@@ -841,6 +860,11 @@ class Store(Protocol):
     @property
     def tasks(self) -> TaskRepository:
         """Tasks and their queue."""
+
+    @property
+    def task_templates(self) -> TaskTemplateRepository:
+        """Stored task specs with parameters."""
+        ...
 
     @property
     def task_logs(self) -> TaskLogRepository:

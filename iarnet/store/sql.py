@@ -21,6 +21,7 @@ from iarnet.store.providers import SqlProviderRepository
 from iarnet.store.revisions import SqlRevisionRepository
 from iarnet.store.secrets import SqlSecretRepository
 from iarnet.store.task_logs import SqlTaskLogRepository
+from iarnet.store.task_templates import SqlTaskTemplateRepository
 from iarnet.store.tasks import SqlTaskRepository
 from iarnet.store.traffic import SqlTrafficRepository
 from iarnet.store.usage import SqlUsageRepository
@@ -43,6 +44,7 @@ class SqlStore:
         self.providers = SqlProviderRepository(database, clock)
         self.peers = SqlPeerRepository(database, clock)
         self.ledger = SqlResourceLedger(database, clock)
+        self.task_templates = SqlTaskTemplateRepository(database)
         self.tasks = SqlTaskRepository(database, clock)
         self.task_logs = SqlTaskLogRepository(database)
         self.peer_leases = SqlPeerLeaseRepository(database)

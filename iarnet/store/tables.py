@@ -33,6 +33,7 @@ from iarnet.models.provider import ProviderRegistration, ProviderState
 from iarnet.models.sharing import PeerLease
 from iarnet.models.source import GitSource, SourceSnapshot
 from iarnet.models.task import Task, TaskLogLine
+from iarnet.models.task_template import TaskTemplate
 from iarnet.models.traffic import Endpoint, Route, Service
 from iarnet.models.usage import METRICS, UsageReport
 from iarnet.models.workflow_io import ChangeRequest
@@ -443,6 +444,13 @@ task_dependencies = Table(
     metadata,
     Column("task_id", Text, ForeignKey("tasks.id", ondelete="CASCADE"), primary_key=True),
     Column("dependency_id", Text, primary_key=True, index=True),
+)
+
+task_templates = Table(
+    "task_templates",
+    metadata,
+    Column("name", Text, primary_key=True),
+    Column("template", JsonDocument(TaskTemplate), nullable=False),
 )
 
 task_logs = Table(

@@ -110,7 +110,7 @@ def test_usage_error_exits_with_2(call, args):
         ("ls", "`iarnet apps`"),
         ("fork", "`iarnet retry APP --set KEY=VALUE`"),
         ("destroy", "`iarnet delete APP`"),
-        ("run", "`iarnet deploy URL` or `iarnet exec APP COMPONENT COMMAND`"),
+        ("history", "`iarnet status APP --revisions` or `iarnet status APP --deployments`"),
     ],
 )
 def test_suggests_equivalent_of_foreign_command(call, word, suggestion):

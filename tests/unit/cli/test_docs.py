@@ -11,13 +11,12 @@ TEXT = (Path(__file__).parents[3] / "docs" / "cli.md").read_text()
 SAME_AS_UP = {"iarnet config"}
 
 
-def commands():
-    root = typer.main.get_command(app)
-    for name, command in root.commands.items():
+def commands(group=None, prefix="iarnet"):
+    for name, command in (group or typer.main.get_command(app)).commands.items():
         if hasattr(command, "commands"):
-            yield from ((f"iarnet {name} {child}", leaf) for child, leaf in command.commands.items())
+            yield from commands(command, f"{prefix} {name}")
         else:
-            yield f"iarnet {name}", command
+            yield f"{prefix} {name}", command
 
 
 def row_of(name):
@@ -51,4 +50,4 @@ def test_global_options_are_documented():
 def test_exit_codes_are_documented():
     codes = [value for name, value in vars(exit_codes).items() if name.isupper() and isinstance(value, int)]
     assert [code for code in codes if f"| {code} |" not in TEXT] == []
-    assert len(codes) == 9
+    assert len(codes) == 13

@@ -58,7 +58,9 @@ def usage_error(arguments: list[str]) -> str:
     dropped.
     """
     end = arguments.index("exec") + 1 if "exec" in arguments else len(arguments)
-    done = CliRunner().invoke(app, [*arguments[:end], "--help"])
+    # The options of `run` end at the image, so a `--help` at the end would run the task.
+    at = arguments.index("run") + 1 if "run" in arguments[:end] else end
+    done = CliRunner().invoke(app, [*arguments[:at], "--help", *arguments[at:end]])
     return "" if done.exit_code == 0 else done.stderr or str(done.exception)
 
 
@@ -87,6 +89,7 @@ def test_commands_and_their_options_exist(document: Path) -> None:
 
 def test_unknown_command_is_detected() -> None:
     assert "--colour" in usage_error(["deploy", "shop", "--colour", "red"])
+    assert "--colour" in usage_error(["run", "--colour", "red", "busybox"])
     assert "paint" in usage_error(["providers", "paint"])
 
 

@@ -1,0 +1,142 @@
+"""The `run` command."""
+
+from collections.abc import Sequence
+from typing import Annotated
+
+import typer
+
+from iarnet.cli.arguments import parse_key_values
+from iarnet.cli.session import CliSession, get_session
+from iarnet.cli.task_fields import SpecFields, merge_fields, parse_quantity_options, render_template
+from iarnet.cli.task_run import (
+    DetachTasksOption,
+    IdempotencyKeyOption,
+    exit_with_result,
+    reserve_exit_codes,
+    run_attached,
+    submit_detached,
+)
+from iarnet.cli.variables import parse_assignments, read_env_files
+from iarnet.errors import InvalidInput
+
+_Text = str | None
+_Texts = list[str] | None
+
+
+def run_task(
+    ctx: typer.Context,
+    image: Annotated[
+        _Text, typer.Argument(metavar="IMAGE", help="Image, or the program of a process.", show_default=False)
+    ] = None,
+    command: Annotated[
+        _Texts, typer.Argument(metavar="COMMAND...", help="Defaults to the image's command.", show_default=False)
+    ] = None,
+    *,
+    kind: Annotated[_Text, typer.Option("--type", metavar="TYPE", help="container (default), process or vm.")] = None,
+    name: Annotated[_Text, typer.Option("--name", metavar="NAME", help="Name to show in listings.")] = None,
+    cpu: Annotated[_Text, typer.Option(metavar="CORES", help="CPU limit, such as 0.5. Defaults to 1.")] = None,
+    memory: Annotated[
+        _Text, typer.Option("--memory", "-m", metavar="SIZE", help="Memory limit. Defaults to 256Mi.")
+    ] = None,
+    storage: Annotated[_Text, typer.Option(metavar="SIZE", help="Disk limit. Defaults to none.")] = None,
+    gpu: Annotated[_Text, typer.Option(metavar="N", help="Number of GPUs.")] = None,
+    env: Annotated[
+        _Texts, typer.Option("--env", "-e", metavar="NAME=VALUE", help="Set an environment variable. Repeatable.")
+    ] = None,
+    env_files: Annotated[
+        _Texts, typer.Option("--env-file", metavar="FILE", help="Read variables from an env file. Repeatable.")
+    ] = None,
+    secrets: Annotated[
+        _Texts,
+        typer.Option("--secret", metavar="NAME=SECRET", help="Set a variable from a stored secret. Repeatable."),
+    ] = None,
+    entrypoint: Annotated[_Text, typer.Option(metavar="PROGRAM", help="Replace the image's entrypoint.")] = None,
+    workdir: Annotated[_Text, typer.Option("--workdir", "-w", metavar="DIR", help="Working directory.")] = None,
+    user: Annotated[_Text, typer.Option("--user", "-u", metavar="USER", help="User in the container.")] = None,
+    timeout: Annotated[
+        _Text,
+        typer.Option(metavar="DURATION", help="Time limit of each attempt; 0 for none. Defaults to tasks.timeout."),
+    ] = None,
+    stop_grace_period: Annotated[
+        _Text, typer.Option(metavar="DURATION", help="Time between SIGTERM and SIGKILL.")
+    ] = None,
+    retries: Annotated[int | None, typer.Option(metavar="N", help="How often to repeat a failed attempt.")] = None,
+    priority: Annotated[int | None, typer.Option(metavar="N", help="Higher starts first. Defaults to 0.")] = None,
+    cleanup: Annotated[
+        bool | None,
+        typer.Option("--cleanup/--no-cleanup", help="Remove the instance at the end. Defaults to tasks.cleanup."),
+    ] = None,
+    providers: Annotated[
+        _Texts, typer.Option("--provider", metavar="ID", help="Run on one of these providers. Repeatable.")
+    ] = None,
+    regions: Annotated[
+        _Texts, typer.Option("--region", metavar="NAME", help="Run in one of these regions. Repeatable.")
+    ] = None,
+    labels: Annotated[
+        _Texts, typer.Option("--label", metavar="KEY=VALUE", help="Run on a provider with this label. Repeatable.")
+    ] = None,
+    count: Annotated[
+        int | None, typer.Option(metavar="N", help="Run an array of N tasks, each with its IARNET_TASK_INDEX.")
+    ] = None,
+    depends_on: Annotated[
+        _Texts, typer.Option(metavar="ID", help="Start after this task has succeeded. Repeatable.")
+    ] = None,
+    template: Annotated[
+        _Text, typer.Option(metavar="NAME", help="Run a stored template instead of IMAGE. Options override it.")
+    ] = None,
+    parameters: Annotated[
+        _Texts, typer.Option("--param", metavar="NAME=VALUE", help="Set a parameter of the template. Repeatable.")
+    ] = None,
+    idempotency_key: IdempotencyKeyOption = None,
+    detach: DetachTasksOption = False,
+) -> None:
+    """Run a task and exit with its exit code.
+
+    The task waits for capacity, and its output is streamed. Ctrl-C stops it; a second Ctrl-C detaches. Options end
+    at IMAGE. Other exit codes: 124 timed out, 125 could not be run, 143 stopped.
+    """
+    session = get_session(ctx)
+    with reserve_exit_codes(session):
+        words = [] if image is None else [image, *_drop_separator(command or [], kind)]
+        placement = {
+            "providers": providers or None,
+            "regions": regions or None,
+            "labels": parse_key_values(labels, "--label", example="gpu=a100"),
+        }
+        # One layer for each group of options.
+        spec = merge_fields(
+            _select_workload(session, kind, words, template, parameters),
+            {"type": kind, "name": name, "count": count, "depends_on": depends_on or None, "placement": placement},
+            {"retries": retries, "priority": priority, "cleanup": cleanup, "working_dir": workdir, "user": user},
+            {"entrypoint": None if entrypoint is None else [entrypoint] if entrypoint else []},
+            {"env": read_env_files(session, env_files or ()) | parse_assignments(env or (), "--env")},
+            {"secrets": parse_assignments(secrets or (), "--secret")},
+            parse_quantity_options(cpu=cpu, memory=memory, storage=storage, gpu=gpu),
+            parse_quantity_options(timeout=timeout, stop_grace_period=stop_grace_period),
+        )
+        if detach:
+            submit_detached(session, [spec], idempotency_key)
+            return
+        tasks = run_attached(session, [spec], idempotency_key)
+        exit_with_result(session, tasks)
+
+
+def _drop_separator(command: list[str], kind: str | None) -> list[str]:
+    """Accept `IMAGE -- COMMAND`, as kubectl does. After a program, `--` is one of its arguments."""
+    return command[1:] if command[:1] == ["--"] and kind != "process" else command
+
+
+def _select_workload(
+    session: CliSession, kind: str | None, words: Sequence[str], template: str | None, parameters: list[str] | None
+) -> SpecFields:
+    if template is not None:
+        if words:
+            hint = "Pass values with --param NAME=VALUE."
+            raise InvalidInput("--template replaces IMAGE and COMMAND.", where="IMAGE", hint=hint)
+        return render_template(session, template, parse_key_values(parameters, "--param", example="size=10"))
+    if parameters:
+        raise InvalidInput("--param needs a template.", where="--param", hint="Pass --template NAME.")
+    if not words:
+        hint = "For example: `iarnet run busybox:stable echo hello`."
+        raise InvalidInput("Nothing to run.", where="IMAGE", hint=hint)
+    return {"command": words} if kind == "process" else {"image": words[0], "command": words[1:]}

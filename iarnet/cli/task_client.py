@@ -1,0 +1,141 @@
+"""Requests about tasks that survive a restart of the node."""
+
+import time
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import replace
+from functools import partial
+from queue import Empty, Queue, SimpleQueue
+from threading import Thread
+from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
+
+from iarnet.cli.session import CliSession
+from iarnet.cli.task_fields import SpecFields
+from iarnet.errors import IarnetError, NodeUnreachable
+from iarnet.models.task import Task
+
+if TYPE_CHECKING:
+    from iarnet.cli.client import ApiClient
+
+T = TypeVar("T")
+
+_OUTAGE_LIMIT_S = 300.0
+_RETRY_DELAY_S = 0.5
+_WAIT_S = 30
+# Each stream polls the node's store. The output of further tasks is retained, and is read when a stream ends.
+_MAX_STREAMS = 16
+_MAX_PENDING_EVENTS = 1000
+
+
+class TaskEvent(NamedTuple):
+    """An event of a task's stream: `log` with a line, or `task` with the task."""
+
+    task_id: str
+    name: str
+    data: dict[str, Any]
+
+
+class TaskClient:
+    """Repeats a request while the node is unavailable, for up to five minutes. Threads may share it."""
+
+    def __init__(self, session: CliSession) -> None:
+        self._session = session
+        self._client = session.client
+        self._failing_since: float | None = None
+
+    def submit(self, specs: Sequence[SpecFields], key: str) -> list[Task]:
+        """Submit tasks under an idempotency key, and return them. Raises the node's error."""
+        import httpx
+
+        def post(client: "ApiClient") -> list[Task]:
+            found = client.post("tasks", body={"tasks": specs, "idempotency_key": key})
+            return [Task.model_validate(task, extra="ignore") for task in found["tasks"]]
+
+        try:
+            return post(self._client)
+        except IarnetError as error:
+            # A node that was never reached is more likely absent than restarting.
+            if not _is_outage(error) or isinstance(error.__cause__, httpx.ConnectError | httpx.ConnectTimeout):
+                raise
+        return self._repeat(post, f"The tasks may exist. Repeat the command with `--idempotency-key {key}`.")
+
+    def stop(self, task_id: str) -> None:
+        """Request that a task stops."""
+        self._repeat(lambda client: client.post("tasks", task_id, "stop"), f"Run `iarnet tasks stop {task_id}`.")
+
+    def wait(self, task_id: str) -> Task:
+        """Return a task once it has finished."""
+        hint = f"The task continues. Run `iarnet tasks wait {task_id}` later."
+        while True:
+            found = self._repeat(lambda client: client.get("tasks", task_id, wait_s=_WAIT_S), hint)
+            if found["finished_at"]:
+                return Task.model_validate(found, extra="ignore")
+
+    def follow(self, task_ids: Sequence[str], after: int = 0) -> Iterator[TaskEvent]:
+        """Yield the events of tasks until all have finished. Each line after the offset `after` arrives once."""
+        pending = SimpleQueue[str]()
+        for task_id in task_ids:
+            pending.put(task_id)
+        events = Queue[TaskEvent | Exception | None](_MAX_PENDING_EVENTS)
+        readers = min(len(task_ids), _MAX_STREAMS)
+        for _ in range(readers):
+            Thread(target=partial(self._read_streams, pending, events, after), daemon=True).start()
+        while readers:
+            event = events.get()
+            if isinstance(event, Exception):
+                raise event
+            if event is None:
+                readers -= 1
+            else:
+                yield event
+
+    def _read_streams(
+        self, pending: SimpleQueue[str], events: Queue[TaskEvent | Exception | None], after: int
+    ) -> None:
+        try:
+            while True:
+                self._read_stream(pending.get_nowait(), events.put, after)
+        except Empty:
+            events.put(None)
+        except Exception as error:
+            events.put(error)
+
+    def _read_stream(self, task_id: str, emit: Callable[[TaskEvent], None], after: int) -> None:
+        def read(client: "ApiClient") -> None:
+            nonlocal after
+            for name, data in client.follow("tasks", task_id, "logs", follow=True, after=after):
+                self._failing_since = None
+                emit(TaskEvent(task_id, name, data))
+                if name == "log":
+                    after = data["offset"]
+                elif data["finished_at"]:
+                    return
+            raise NodeUnreachable("The node closed the stream.", where=client.address)
+
+        self._repeat(read, f"The task continues. Run `iarnet tasks logs {task_id} --follow` later.")
+
+    def _repeat(self, request: Callable[["ApiClient"], T], hint: str) -> T:
+        while True:
+            try:
+                if self._failing_since is not None:
+                    self._client = replace(self._session).client  # a restarted node may have another port
+                result = request(self._client)
+            except IarnetError as error:
+                if not _is_outage(error):
+                    raise
+                self._pause(error, hint)
+            else:
+                self._failing_since = None
+                return result
+
+    def _pause(self, error: IarnetError, hint: str) -> None:
+        if (since := self._failing_since) is None:
+            since = self._failing_since = time.monotonic()
+            self._session.output.print_note("The node is unavailable. Reconnecting...", style="yellow")
+        if time.monotonic() - since > _OUTAGE_LIMIT_S:
+            error.hint = hint
+            raise error
+        time.sleep(_RETRY_DELAY_S)
+
+
+def _is_outage(error: IarnetError) -> bool:
+    return error.retryable or isinstance(error, NodeUnreachable)

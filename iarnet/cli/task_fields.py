@@ -1,0 +1,64 @@
+"""Conversion of command-line options and task files to the fields of a `TaskSpec`."""
+
+from collections.abc import Callable, Mapping
+from typing import Any
+
+from iarnet.cli.session import CliSession
+from iarnet.errors import InvalidInput
+from iarnet.models.quantity import parse_duration, parse_milli_units, parse_size
+
+SpecFields = dict[str, Any]
+"""Fields of a `TaskSpec` as JSON values. A field that is absent keeps its default."""
+
+
+def _parse_size_with_unit(text: str) -> int:
+    # A small number is more likely a forgotten unit than a number of bytes.
+    if text.isdecimal() and 0 < len(text.lstrip("0")) <= len("999999"):
+        raise ValueError(f"needs a unit, such as {text}Mi")
+    return parse_size(text)
+
+
+QUANTITIES: dict[str, tuple[tuple[str, ...], Callable[[str], float]]] = {
+    "cpu": (("resources", "cpu_millis"), parse_milli_units),
+    "memory": (("resources", "memory_bytes"), _parse_size_with_unit),
+    "storage": (("resources", "storage_bytes"), _parse_size_with_unit),
+    "gpu": (("resources", "gpu_millis"), parse_milli_units),
+    "timeout": (("timeout_s",), parse_duration),
+    "stop_grace_period": (("stop_grace_period_s",), parse_duration),
+}
+"""The path in the spec and the parser of each quantity, by its name as an option and in a task file."""
+
+
+def parse_quantity(name: str, text: str, where: str) -> SpecFields:
+    """Convert a quantity such as `memory` and `512Mi` to the field that it sets. Raises `InvalidInput`."""
+    path, parse = QUANTITIES[name]
+    try:
+        value: Any = parse(text)
+    except ValueError as error:
+        raise InvalidInput(f"{name} {error}.", where=where, hint="Correct the value.") from None
+    for key in reversed(path[1:]):
+        value = {key: value}
+    return {path[0]: value}
+
+
+def parse_quantity_options(**texts: str | None) -> SpecFields:
+    """Convert the quantities that were given as options. Raises `InvalidInput`."""
+    given = ((name, text) for name, text in texts.items() if text is not None)
+    return merge_fields(*(parse_quantity(name, text, f"--{name.replace('_', '-')}") for name, text in given))
+
+
+def merge_fields(*layers: Mapping[str, Any]) -> SpecFields:
+    """Merge fields. Later layers win, mappings are merged by key, and None leaves a field unchanged."""
+    merged: SpecFields = {}
+    for key, value in (item for layer in layers for item in layer.items()):
+        if isinstance(value, Mapping):
+            merged[key] = merge_fields(merged[key] if isinstance(merged.get(key), Mapping) else {}, value)
+        elif value is not None:
+            merged[key] = value
+    return merged
+
+
+def render_template(session: CliSession, name: str, parameters: Mapping[str, str]) -> SpecFields:
+    """Return the fields of a stored template with its parameters filled in. Raises the node's error."""
+    fields: SpecFields = session.client.post("task-templates", name, "render", body={"parameters": parameters})
+    return fields

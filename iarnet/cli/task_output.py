@@ -1,0 +1,92 @@
+"""Prints the output and the progress of tasks."""
+
+import json
+import sys
+from collections.abc import Sequence
+from typing import Any
+
+from iarnet.cli.output import ConsoleOutput, replace_control_characters
+from iarnet.cli.task_client import TaskEvent
+from iarnet.models.quantity import format_size
+from iarnet.models.task import Task
+
+
+class TaskPrinter:
+    """Writes each line to the stream that it came from, and notes to stderr. With several tasks, both get a prefix.
+
+    Attributes:
+        tasks: The latest known state of each task, by ID.
+    """
+
+    def __init__(self, output: ConsoleOutput, tasks: Sequence[Task], after: int = 0) -> None:
+        self.tasks = {task.id: task for task in tasks}
+        self._output = output
+        self._prefixes = {task.id: f"{format_task_label(task)} | " if tasks[1:] else "" for task in tasks}
+        self._offsets = dict.fromkeys(self.tasks, after)
+        self._reported_attempts: set[tuple[str, int]] = set()
+        self._message = ""
+
+    def print_event(self, event: TaskEvent) -> None:
+        """Print a line of output or a change of state."""
+        if event.name == "log":
+            self._report_dropped_output(event.task_id, event.data)
+        else:
+            self.tasks[event.task_id] = Task.model_validate(event.data, extra="ignore")
+        if self._output.json:
+            self._output.print_json_line({"event": event.name, "task_id": event.task_id, **event.data})
+        elif event.name == "log":
+            self._print_line(event.task_id, event.data)
+        else:
+            self._print_progress(self.tasks[event.task_id])
+
+    def _report_dropped_output(self, task_id: str, line: dict[str, Any]) -> None:
+        dropped = compute_start_offset(line) - self._offsets[task_id]
+        self._offsets[task_id] = line["offset"]
+        if dropped > 0 and self._output.json:
+            self._output.print_json_line({"event": "dropped", "task_id": task_id, "size_bytes": dropped})
+        elif dropped > 0:
+            note = f"{format_size(dropped)}B of output were dropped here, because the log exceeds tasks.max_log_size."
+            self._output.print_note(self._prefixes[task_id] + note, style="yellow")
+
+    def _print_line(self, task_id: str, line: dict[str, Any]) -> None:
+        stream = sys.stderr if line["stream"] == "stderr" else sys.stdout
+        text = replace_control_characters(line["text"]) if stream.isatty() else line["text"]
+        stream.write(f"{self._prefixes[task_id]}{text}\n")
+        stream.flush()
+
+    def _print_progress(self, task: Task) -> None:
+        prefix = self._prefixes[task.id]
+        for attempt in task.attempts[:-1] if task.is_finished else task.attempts:
+            if attempt.finished_at and attempt.error and (task.id, attempt.number) not in self._reported_attempts:
+                self._reported_attempts.add((task.id, attempt.number))
+                note = f"{prefix}Attempt {attempt.number} of {task.spec.retries + 1}: {attempt.error.message}"
+                self._output.print_note(note, style="yellow")
+        # The elements of an array wait for the same reason, which is printed once.
+        if task.message and task.message != self._message:
+            self._message = task.message
+            self._output.print_note(prefix + task.message, style="yellow")
+
+
+def compute_start_offset(line: dict[str, Any]) -> int:
+    """Return the offset at which a `TaskLogLine` begins, which is that of the line before it."""
+    return int(line["offset"]) - len(line["text"].encode(errors="replace")) - 1
+
+
+def format_task_label(task: Task) -> str:
+    """Return a task's name or ID, or for an element of an array, its name and index, as in `resize[3]`."""
+    return f"{task.spec.name or 'task'}[{task.index}]" if task.spec.count > 1 else task.spec.name or task.id
+
+
+def print_failures(output: ConsoleOutput, tasks: Sequence[Task]) -> None:
+    """Print to stderr why each finished task did not succeed, and for several tasks, how many did."""
+    for task, error in ((task, task.error) for task in tasks if task.error and task.state != "succeeded"):
+        if output.json:
+            sys.stderr.write(json.dumps({"error": error.model_dump() | {"task_id": task.id}}) + "\n")
+            continue
+        label = format_task_label(task)
+        subject = task.id if label == task.id else f"{task.id} ({label})"
+        output.print_note(f"Task {subject}: {error.message}  [{error.code}]", style="red")
+        if error.hint and not tasks[1:]:
+            output.print_note(f"  hint:  {error.hint}")
+    if tasks[1:] and not output.json:
+        output.print_note(f"{sum(task.state == 'succeeded' for task in tasks)} of {len(tasks)} tasks succeeded.")

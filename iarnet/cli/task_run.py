@@ -1,0 +1,127 @@
+"""Submits tasks, stays attached to them, and converts their results to an exit code."""
+
+import os
+import signal
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from secrets import token_hex
+from threading import Event, Thread
+from typing import Annotated, NoReturn
+
+import typer
+
+from iarnet.cli import exit_codes
+from iarnet.cli.session import CliSession
+from iarnet.cli.task_client import TaskClient
+from iarnet.cli.task_fields import SpecFields
+from iarnet.cli.task_output import TaskPrinter, print_failures
+from iarnet.errors import IarnetError
+from iarnet.models.task import Task
+
+_MAX_EXIT_CODE = 255
+
+IdempotencyKeyOption = Annotated[
+    str | None,
+    typer.Option(metavar="KEY", help="Repeating the command with this key attaches to the first one's tasks."),
+]
+DetachTasksOption = Annotated[bool, typer.Option("--detach", "-d", help="Print the task IDs and return at once.")]
+
+
+@contextmanager
+def reserve_exit_codes(session: CliSession) -> Iterator[None]:
+    """Exit with 125 on any error, because the usual exit codes would be mistaken for those of the task."""
+    try:
+        yield
+    except IarnetError as error:
+        session.output.print_error(error)
+        raise typer.Exit(exit_codes.EXIT_TASK_ERROR) from error
+
+
+def submit_detached(session: CliSession, specs: Sequence[SpecFields], key: str | None) -> None:
+    """Submit tasks and print their IDs. Raises the node's error."""
+    tasks = TaskClient(session).submit(specs, _choose_key(key))
+    session.output.print_result({"tasks": tasks}, "\n".join(task.id for task in tasks))
+
+
+def run_attached(session: CliSession, specs: Sequence[SpecFields], key: str | None) -> list[Task]:
+    """Submit tasks, print their output, and return them once all have finished.
+
+    The first Ctrl-C stops the tasks. The second one, or a closed standard output, exits and leaves them alone.
+    """
+    client = TaskClient(session)
+    with _defer_first_interrupt() as interrupted:
+        tasks = client.submit(specs, _choose_key(key))
+        printer = TaskPrinter(session.output, tasks)
+        Thread(target=_stop_when_interrupted, args=(session, client, tasks, interrupted), daemon=True).start()
+        try:
+            for event in client.follow([task.id for task in tasks]):
+                printer.print_event(event)
+        except KeyboardInterrupt:
+            _detach(session, tasks, exit_codes.EXIT_INTERRUPTED)
+        except BrokenPipeError:
+            os.dup2(os.open(os.devnull, os.O_WRONLY), 1)  # or the flush at exit would fail too
+            _detach(session, tasks, exit_codes.EXIT_BROKEN_PIPE)
+    finished = [*printer.tasks.values()]
+    if interrupted.is_set() and any(task.state == "stopped" for task in finished):
+        print_failures(session.output, finished)
+        raise typer.Exit(exit_codes.EXIT_INTERRUPTED)
+    return finished
+
+
+def exit_with_result(session: CliSession, tasks: Sequence[Task]) -> NoReturn:
+    """Report the tasks that did not succeed, and exit with the code of the first one that was not skipped."""
+    print_failures(session.output, tasks)
+    codes = (get_exit_code(task) for task in sorted(tasks, key=lambda task: task.state == "skipped"))
+    raise typer.Exit(next(filter(None, codes), exit_codes.EXIT_OK))
+
+
+def get_exit_code(task: Task) -> int:
+    """Return the exit code for a finished task. It is 0 only if the task succeeded, whatever its program returned."""
+    if task.state == "failed" and task.exit_code and 0 < task.exit_code <= _MAX_EXIT_CODE:
+        return task.exit_code
+    codes = {
+        "succeeded": exit_codes.EXIT_OK,
+        "timed_out": exit_codes.EXIT_TASK_TIMED_OUT,
+        "stopped": exit_codes.EXIT_TASK_STOPPED,
+    }
+    return codes.get(task.state, exit_codes.EXIT_TASK_ERROR)
+
+
+def _choose_key(key: str | None) -> str:
+    return token_hex(16) if key is None else key
+
+
+@contextmanager
+def _defer_first_interrupt() -> Iterator[Event]:
+    """Set an event on the first SIGINT, so that it cannot fall between a submission and its response."""
+    interrupted = Event()
+
+    def handle(*_: object) -> None:
+        if interrupted.is_set():
+            raise KeyboardInterrupt
+        interrupted.set()
+
+    previous = signal.signal(signal.SIGINT, handle)
+    try:
+        yield interrupted
+    finally:
+        signal.signal(signal.SIGINT, previous)
+
+
+def _stop_when_interrupted(
+    session: CliSession, client: TaskClient, tasks: Sequence[Task], interrupted: Event
+) -> None:
+    interrupted.wait()
+    session.output.print_note("Stopping. Press Ctrl-C again to detach.", style="yellow")
+    try:
+        # Last first, so that no waiting task starts in the capacity that an earlier one frees.
+        for task in reversed(tasks):
+            client.stop(task.id)
+    except IarnetError as error:
+        session.output.print_error(error)
+
+
+def _detach(session: CliSession, tasks: Sequence[Task], code: int) -> NoReturn:
+    command = "ls" if tasks[1:] else f"show {tasks[0].id}"
+    session.output.print_note(f"Detached. Work may still be running; see `iarnet tasks {command}`.")
+    raise typer.Exit(code)
