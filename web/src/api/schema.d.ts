@@ -2054,6 +2054,74 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/v1/task-templates": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List task templates
+         * @description Return all templates, ordered by name.
+         */
+        get: operations["listTaskTemplates"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/task-templates/{template}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Get a task template
+         * @description Return a template with its parameters.
+         */
+        get: operations["getTaskTemplate"];
+        /**
+         * Store a task template
+         * @description Create or replace a template. If the old or the new one is a process, this needs `task.run_process`.
+         */
+        put: operations["putTaskTemplate"];
+        post?: never;
+        /**
+         * Delete a task template
+         * @description Delete a template. Tasks that were made from it are not affected.
+         */
+        delete: operations["deleteTaskTemplate"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/task-templates/{template}/render": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Fill in a task template
+         * @description Return the template's spec with its placeholders replaced, ready to be submitted. Nothing runs.
+         */
+        post: operations["renderTaskTemplate"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/v1/leases": {
         parameters: {
             query?: never;
@@ -8567,6 +8635,19 @@ export interface components {
             tags: string[];
         };
         /**
+         * RenderTaskTemplateBody
+         * @description The values of a template's parameters.
+         */
+        RenderTaskTemplateBody: {
+            /**
+             * Parameters
+             * @default {}
+             */
+            parameters?: {
+                [key: string]: string;
+            };
+        };
+        /**
          * ReplayBody
          * @description Run to replay. `run_id` defaults to the latest run.
          */
@@ -9835,6 +9916,67 @@ export interface components {
             tasks: components["schemas"]["TaskSpecInput"][];
             /** Idempotency Key */
             idempotency_key?: string | null;
+        };
+        /**
+         * TaskTemplate
+         * @description A stored template. Its `parameters` are complete, and `actor` stored this version.
+         */
+        TaskTemplate: {
+            /**
+             * Description
+             * @default
+             */
+            description: string;
+            spec: components["schemas"]["TaskSpec"];
+            /**
+             * Parameters
+             * @default {}
+             */
+            parameters: {
+                [key: string]: string | null;
+            };
+            /**
+             * Name
+             * @example web
+             */
+            name: string;
+            /** Actor */
+            actor: string;
+            /**
+             * Updated At
+             * Format: date-time
+             * @example 2026-12-24T18:00:00Z
+             */
+            updated_at: string;
+        };
+        /**
+         * TaskTemplateDefinition
+         * @description A task spec whose command and environment values may contain placeholders such as `{{name}}`.
+         *
+         *     `parameters` maps each placeholder's name to its default. A parameter that is null or not listed is required.
+         */
+        TaskTemplateDefinition: {
+            /**
+             * Description
+             * @default
+             */
+            description?: string;
+            spec: components["schemas"]["TaskSpecInput"];
+            /**
+             * Parameters
+             * @default {}
+             */
+            parameters?: {
+                [key: string]: string | null;
+            };
+        };
+        /**
+         * TaskTemplateList
+         * @description List of task templates.
+         */
+        TaskTemplateList: {
+            /** Templates */
+            templates: components["schemas"]["TaskTemplate"][];
         };
         /**
          * Timeline
@@ -14539,6 +14681,160 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["Topology"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    listTaskTemplates: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["TaskTemplateList"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    getTaskTemplate: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                template: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["TaskTemplate"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    putTaskTemplate: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                template: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["TaskTemplateDefinition"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["TaskTemplate"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    deleteTaskTemplate: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                template: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    renderTaskTemplate: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                template: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["RenderTaskTemplateBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["TaskSpec"];
                 };
             };
             default: {
