@@ -51,6 +51,7 @@ from api.routes import (
     repository_analysis,
     runs,
     secrets,
+    task_files,
     task_templates,
     tasks,
     traffic_routes,
@@ -131,6 +132,7 @@ ROUTERS = (
     task_templates.router,
     leases.router,
     tasks.router,
+    task_files.router,
     adoptions.router,
     code.router,
     codec.router,
@@ -161,7 +163,7 @@ def create_app(context: ApiContext, authenticate: Authenticator | None = None) -
                 public_paths=list_public_paths(routes),
                 allowed_hosts=context.allowed_hosts,
             ),
-            Middleware(BodyLimitMiddleware, path_limits=codec.BODY_LIMITS),
+            Middleware(BodyLimitMiddleware, path_limits=codec.BODY_LIMITS | task_files.BODY_LIMITS),
         ],
     )
     app.state.context = context

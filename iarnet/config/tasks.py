@@ -4,8 +4,9 @@ from pydantic import Field
 
 from iarnet.models.base import Value
 from iarnet.models.quantity import Seconds, SizeBytes
-from iarnet.models.resources import MIB
+from iarnet.models.resources import GIB, MIB
 from iarnet.models.task import MAX_TIMEOUT_S
+from iarnet.models.task_files import FileLimits
 
 
 class TaskSettings(Value):
@@ -30,10 +31,34 @@ class TaskSettings(Value):
         alias="max_log_size",
         description="newest output that is kept of each task",
     )
+    max_file_bytes: SizeBytes = Field(
+        default=FileLimits().max_bytes,
+        ge=1,
+        le=64 * GIB,
+        alias="max_file_size",
+        description="total size of a task's input files, and likewise of its output files; also for tasks of peers",
+    )
+    max_files: int = Field(
+        default=FileLimits().max_files,
+        ge=1,
+        le=100_000,
+        description="files and directories among a task's inputs, and likewise its outputs; also for tasks of peers",
+    )
+    max_file_storage_bytes: SizeBytes = Field(
+        default=10 * GIB,
+        ge=1,
+        alias="max_file_storage",
+        description="total size of the uploads and outputs of all tasks in the database",
+    )
     retention_s: Seconds = Field(
         default=7 * 86400.0,
         ge=1,
         le=3650 * 86400,
         alias="retention",
-        description="time after which a finished task is removed with its log",
+        description="time after which a finished task is removed with its log and files",
     )
+
+    @property
+    def file_limits(self) -> FileLimits:
+        """The limits on the files of one task."""
+        return FileLimits(self.max_file_bytes, self.max_files)

@@ -21,6 +21,7 @@ HASHED_FIELDS: Mapping[str, tuple[str, ...]] = {
         "image_volumes",
         "singleton",
         "workload",
+        "task_files",
         "vm",
     ),
     "VmOptions": ("cloud_init", "boot_timeout_s"),

@@ -32,6 +32,7 @@ class InstanceSpec(Value):
     `ServedPort`). `network_size` is the peak number of concurrent instances of the app, including this one.
     `secret_versions` holds the version of each secret by name, so that a rotation changes the hash. `singleton` is
     set only for a platform that replaces instances by itself, which must then never run two at the same time.
+    With `task_files`, the instance has the directories of `TaskFiles`, which are staged before it is deployed.
     `workload` tells how to interpret `image` and `command`; only tasks are anything but containers. Every port of
     a task is published, and the provider allocates the host ports that are not set.
     """
@@ -64,6 +65,7 @@ class InstanceSpec(Value):
     secret_versions: dict[str, str] = {}
     singleton: bool = False
     workload: WorkloadType = "container"
+    task_files: bool = False
     vm: VmOptions = VmOptions()
 
     @property

@@ -8,6 +8,7 @@ from pydantic import Field
 
 from iarnet.models.base import AppName, Timestamp, Value
 from iarnet.models.resources import Resources
+from iarnet.models.task_files import FileLimits
 
 RESERVATION_S = 60.0
 """How long capacity or a network is held for an instance that does not exist yet."""
@@ -35,7 +36,7 @@ class ImagePolicy:
 
 @dataclass(frozen=True)
 class SharingPolicy:
-    """The limits of `node` on each other member. The fields are those of the `sharing` and `docker` settings."""
+    """The limits of `node` on each other member, from the `sharing`, `docker` and `tasks` settings."""
 
     node: str
     resources: Resources
@@ -46,6 +47,7 @@ class SharingPolicy:
     host_ports: range
     network_pool: str
     builds: bool = False
+    files: FileLimits = FileLimits()  # noqa: RUF009 - immutable
 
 
 class Scope(Value):

@@ -10,6 +10,7 @@ from iarnet.models.component import EnvName, PlacementConstraints
 from iarnet.models.container import DEFAULT_STOP_GRACE_PERIOD_S, ContainerPath
 from iarnet.models.instance import PortBinding
 from iarnet.models.resources import MIB, Resources
+from iarnet.models.task_files import INPUT_DIR_VARIABLE, OUTPUT_DIR_VARIABLE, ResolvedInput, TaskInput
 from iarnet.models.virtual_machine import ForwardedPort, VmOptions
 from iarnet.models.workload import WorkloadType
 
@@ -60,6 +61,8 @@ class TaskSpec(Value):
         cleanup: Remove the instance when the task ends, rather than with the task. Null selects `tasks.cleanup`.
         count: Makes an array of this many tasks, each with its own `IARNET_TASK_INDEX`.
         depends_on: Tasks that must succeed first: names in the same submission, or IDs.
+        inputs: What the task finds in the directory `IARNET_INPUT_DIR`.
+        outputs: Keep the files that the task leaves in the directory `IARNET_OUTPUT_DIR`.
     """
 
     name: ComponentName | None = None
@@ -82,6 +85,13 @@ class TaskSpec(Value):
     cleanup: StrictBoolean | None = None
     count: Annotated[int, Field(ge=1, le=MAX_SUBMISSION_SIZE), STRICT_NUMBER] = 1
     depends_on: tuple[ComponentName, ...] = Field(default=(), max_length=64)
+    inputs: tuple[TaskInput, ...] = Field(default=(), max_length=64)
+    outputs: StrictBoolean = False
+
+    @property
+    def uses_files(self) -> bool:
+        """Whether the task gets an input and an output directory."""
+        return bool(self.inputs) or self.outputs
 
     @model_validator(mode="after")
     def _require_applicable_fields(self) -> Self:
@@ -101,6 +111,8 @@ class TaskSpec(Value):
             raise ValueError("placement.spread does not apply to tasks")
         if both := self.env.keys() & self.secrets.keys():
             raise ValueError(f"{min(both)} is in both env and secrets")
+        if self.uses_files and (taken := {INPUT_DIR_VARIABLE, OUTPUT_DIR_VARIABLE} & {*self.env, *self.secrets}):
+            raise ValueError(f"{min(taken)} is set by the provider")
         return self
 
 
@@ -135,6 +147,19 @@ class TaskError(Value):
         return cls(code=error.code, message=error.message, where=error.where, hint=error.hint)
 
 
+class TaskOutputs(Value):
+    """The result of collecting an attempt's output directory. With `error`, nothing was kept.
+
+    `skipped` names the first of the entries that were left out: symbolic links, devices, pipes and unprintable names.
+    """
+
+    file_count: int = 0
+    size_bytes: int = 0
+    skipped_count: int = 0
+    skipped: tuple[str, ...] = ()
+    error: TaskError | None = None
+
+
 class TaskAttempt(Value):
     """One execution of a task on one provider.
 
@@ -151,6 +176,7 @@ class TaskAttempt(Value):
     outcome: TaskOutcome | None = None
     exit_code: int | None = None
     error: TaskError | None = None
+    outputs: TaskOutputs | None = None
     is_retained: bool = False
     ports: tuple[PortBinding, ...] = ()
 
@@ -161,6 +187,7 @@ class Task(Value):
     Attributes:
         spec: As submitted, with the node's defaults filled in, and without `depends_on`.
         dependencies: The IDs of the tasks that must succeed first.
+        inputs: The stored files that `spec.inputs` stands for.
         index: Its position in an array, from 0.
         fingerprint: A hash of the submission, which detects a reused idempotency key.
         message: Why it waits, or what currently hinders it.
@@ -171,6 +198,7 @@ class Task(Value):
     id: TaskId
     spec: TaskSpec
     dependencies: tuple[str, ...] = ()
+    inputs: tuple[ResolvedInput, ...] = ()
     index: int = 0
     fingerprint: str = ""
     actor: str

@@ -39,6 +39,7 @@ def build_task_demand(spec: TaskSpec) -> PlacementDemand:
         workload=spec.type,
         needs_disk_limit=spec.resources.storage_bytes > 0,
         needs_publish=bool(spec.ports),
+        needs_task_files=spec.uses_files,
         needs_secrets=bool(spec.secrets),
         constraints=spec.placement,
     )

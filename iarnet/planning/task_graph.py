@@ -3,12 +3,13 @@
 import hashlib
 import json
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from datetime import datetime
 from graphlib import CycleError, TopologicalSorter
 
 from iarnet.errors import DependencyCycle, InvalidInput
 from iarnet.models.task import MAX_SUBMISSION_SIZE, Task, TaskSpec
+from iarnet.models.task_files import ResolvedInput, TaskInput, build_outputs_id
 
 _ID_LENGTH = 12
 _MAX_DEPENDENCIES = 10_000
@@ -23,6 +24,7 @@ def expand_submission(specs: Sequence[TaskSpec], key: str, actor: str, now: date
         InvalidInput: A name is used twice, or the submission is too large.
         DependencyCycle: The tasks depend on each other in a cycle.
     """
+    specs = [_depend_on_inputs(spec) for spec in specs]
     _require_valid_graph(specs)
     fingerprint = _hash([spec.model_dump(mode="json") for spec in specs])
     ids = [[_hash([actor, key, position, n]) for n in range(spec.count)] for position, spec in enumerate(specs)]
@@ -31,11 +33,13 @@ def expand_submission(specs: Sequence[TaskSpec], key: str, actor: str, now: date
     for spec, elements in zip(specs, ids, strict=True):
         dependencies = tuple(dict.fromkeys(id for name in spec.depends_on for id in named.get(name, [name])))
         resolved = spec.model_copy(update={"depends_on": ()})
+        inputs = tuple(found for each in spec.inputs for found in _resolve_input(each, named))
         tasks += [
             Task(
                 id=id,
                 spec=resolved,
                 dependencies=dependencies,
+                inputs=inputs,
                 index=index,
                 fingerprint=fingerprint,
                 actor=actor,
@@ -45,6 +49,19 @@ def expand_submission(specs: Sequence[TaskSpec], key: str, actor: str, now: date
             for index, id in enumerate(elements)
         ]
     return tasks
+
+
+def _depend_on_inputs(spec: TaskSpec) -> TaskSpec:
+    sources = [each.task for each in spec.inputs if each.task]
+    return spec.model_copy(update={"depends_on": (*spec.depends_on, *sources)}) if sources else spec
+
+
+def _resolve_input(given: TaskInput, named: Mapping[str | None, list[str]]) -> list[ResolvedInput]:
+    if not given.task:
+        return [ResolvedInput(name=given.name, file_set=given.upload or "")]
+    ids = named.get(given.task, [given.task])
+    names = [f"{given.name}/{index}".lstrip("/") for index in range(len(ids))] if len(ids) > 1 else [given.name]
+    return [ResolvedInput(name=name, file_set=build_outputs_id(id)) for name, id in zip(names, ids, strict=True)]
 
 
 def _require_valid_graph(specs: Sequence[TaskSpec]) -> None:

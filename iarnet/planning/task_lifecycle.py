@@ -7,7 +7,7 @@ from iarnet.models.container import ContainerOptions
 from iarnet.models.instance import Instance, InstanceSpec, PortBinding
 from iarnet.models.lease import Lease
 from iarnet.models.quantity import format_size
-from iarnet.models.task import Task, TaskAttempt, TaskError, TaskOutcome
+from iarnet.models.task import Task, TaskAttempt, TaskError, TaskOutcome, TaskOutputs
 from iarnet.models.workload import TASK_APP, TASK_EPOCH
 
 STOPPED = TaskError(code="Cancelled", message="The task was stopped.")
@@ -43,6 +43,25 @@ def record_exit(task: Task, instance: Instance) -> Task:
         code, hint = "OutOfMemory", f"Request more than {format_size(task.spec.resources.memory_bytes)} of memory."
     message = f"The task {instance.exit_description}" + (f": {instance.message}" if instance.message else ".")
     return decide_attempt(task, "failed", TaskError(code=code, message=message, where=instance.name, hint=hint))
+
+
+def awaits_outputs(task: Task) -> bool:
+    """Return whether the outputs of the decided attempt are yet to be collected. Only the last attempt's are."""
+    attempt = task.attempts[-1]
+    return task.spec.outputs and attempt.exit_code is not None and attempt.outputs is None and not will_retry(task)
+
+
+def record_outputs(task: Task, outputs: TaskOutputs) -> Task:
+    """Return the task after the collection of its outputs. An attempt that has lost them has not succeeded."""
+    if outputs.error and task.attempts[-1].outcome == "succeeded":
+        task = task.update_attempt(outcome="failed", error=outputs.error)
+    return task.update_attempt(outputs=outputs)
+
+
+def describe_lost_outputs(cause: TaskError) -> TaskOutputs:
+    """Return the result of a collection that has failed."""
+    message = f"The outputs could not be collected. {cause.message}"
+    return TaskOutputs(error=cause.model_copy(update={"code": "OutputsUnavailable", "message": message}))
 
 
 def will_retry(task: Task) -> bool:
@@ -134,5 +153,6 @@ def build_task_instance(task: Task, owner: str, network_size: int) -> InstanceSp
         user=spec.user,
         working_dir=spec.working_dir,
         network_size=network_size,
+        task_files=spec.uses_files,
         container=ContainerOptions(stop_grace_period_s=spec.stop_grace_period_s),
     )

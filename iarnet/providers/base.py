@@ -454,14 +454,19 @@ class TaskFiles(Protocol):
     """The input and output files of a task's instance. Declared by `capabilities.task_files`.
 
     The instance finds the two directories in `IARNET_INPUT_DIR` and `IARNET_OUTPUT_DIR`, which the provider sets.
+    Only an instance with `spec.task_files` has them. Any user in it can read the first and write the second.
     """
 
     async def stage_files(self, spec: InstanceSpec, inputs: IO[bytes]) -> None:
         """Prepare both directories before `deploy`, without starting anything. `remove` deletes them.
 
+        The caller stages the files before every `deploy` of an instance that has not started, and keeps `inputs` open
+        until the instance has started. A provider may therefore defer the copying until then.
+
         Args:
             spec: The spec that `deploy` will get.
-            inputs: A seekable, uncompressed tar archive with relative names, which may be empty.
+            inputs: A seekable, uncompressed tar archive with relative names, which may have no entries. It is trusted
+                to hold only files and directories, each after its parent.
         """
 
     def export_outputs(self, name: str) -> AsyncGenerator[bytes, None]:

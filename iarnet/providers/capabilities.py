@@ -21,6 +21,7 @@ from iarnet.providers.base import (
     PortInspection,
     Provider,
     RegistryImages,
+    TaskFiles,
 )
 
 
@@ -59,6 +60,20 @@ def get_port_inspection(provider: Provider) -> PortInspection | None:
 def get_disk_measurement(provider: Provider) -> DiskMeasurement | None:
     """Return the provider's disk measurement, or None if it has none or needs none."""
     return cast(DiskMeasurement, provider) if provider.info.capabilities.disk_limit == "measured" else None
+
+
+def require_disk_measurement(provider: Provider) -> DiskMeasurement:
+    """Return the provider's disk measurement. Raises `ProviderRefused`."""
+    if not (found := get_disk_measurement(provider)):
+        raise _unsupported_error(provider, "measuring disk usage")
+    return found
+
+
+def require_task_files(provider: Provider) -> TaskFiles:
+    """Return the provider's input and output files of tasks. Raises `ProviderRefused`."""
+    if not provider.info.capabilities.task_files:
+        raise _unsupported_error(provider, "input and output files")
+    return cast(TaskFiles, provider)
 
 
 def require_host_ports(provider: Provider) -> HostPorts:

@@ -77,6 +77,8 @@ FAULT_POINTS = MappingProxyType(
         # Running a task.
         "task.assigned": "attempt and lease stored, workflow not notified",
         "task.started": "instance started, task not marked as running",
+        "task.staged": "inputs of a task staged, instance not deployed",
+        "task.collected": "outputs of a task stored, but not recorded in the task",
         "task.decided": "outcome stored, instance not removed",
         "task.removed": "instance removed, lease not released",
         # Issuing certificates.

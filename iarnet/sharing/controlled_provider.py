@@ -13,6 +13,7 @@ from iarnet.models.reconciliation import ManagedResource
 from iarnet.models.resources import Capacity
 from iarnet.models.traffic import AppNetwork
 from iarnet.providers.base import ContainerProvider, ExecSession, ImageSource
+from iarnet.providers.capabilities import require_disk_measurement, require_task_files
 
 T = TypeVar("T")
 
@@ -72,6 +73,17 @@ class ControlledProvider:
         """Return the sizes of the volumes of the caller's applications."""
         ids = {each.id for each in await self.list_managed_objects(owner)}
         return {id: size for id, size in (await self._provider.measure_volumes(owner)).items() if id in ids}
+
+    async def measure_disk(self, name: str) -> int:
+        """Measure what an instance has written."""
+        return await require_disk_measurement(self._provider).measure_disk(await self._require_instance(name))
+
+    async def export_outputs(self, name: str) -> AsyncGenerator[bytes, None]:
+        """Stream an instance's outputs."""
+        await self._require_instance(name)
+        async with _closing(require_task_files(self._provider).export_outputs(name)) as chunks:
+            async for chunk in chunks:
+                yield chunk
 
     async def stop(self, name: str) -> bool:
         """Stop an instance."""

@@ -17,6 +17,8 @@ from iarnet.sharing.secrets import BorrowerSecrets
 EVICTION_EPOCH = MAX_EPOCH + 1
 """An evicted borrower is still there, and could keep outbidding any epoch that it is allowed to use."""
 
+_CONCURRENT_TRANSFERS = 4
+
 
 @dataclass
 class Partition:
@@ -27,6 +29,7 @@ class Partition:
         provider: The provider for the scope's objects, whose label is `owner`.
         usage: The last measured usage of the scope's instances.
         image_cleanup: The task that will remove the scope's images if it has no lease by then.
+        transfer_slots: See `ProviderScope.transfer_slots`.
     """
 
     owner: str
@@ -35,6 +38,7 @@ class Partition:
     secrets: BorrowerSecrets
     usage: Resources = field(default_factory=Resources)
     image_cleanup: asyncio.Task[None] | None = None
+    transfer_slots: asyncio.Semaphore = field(default_factory=lambda: asyncio.Semaphore(_CONCURRENT_TRANSFERS))
     _locks: WeakValueDictionary[str, asyncio.Lock] = field(default_factory=WeakValueDictionary)
 
     def lock(self, instance: str) -> asyncio.Lock:

@@ -2,9 +2,9 @@
 
 import asyncio
 import re
-from collections.abc import AsyncIterator, Coroutine, Mapping, Sequence
+from collections.abc import AsyncGenerator, AsyncIterator, Coroutine, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager
-from typing import Any, TypeVar
+from typing import IO, Any, TypeVar
 
 from iarnet.errors import IarnetError, InvalidInput, PortTaken, ProviderRefused, SpecMismatch
 from iarnet.models.component import HealthCheck
@@ -26,6 +26,7 @@ from iarnet.models.resources import Capacity
 from iarnet.models.sharing import PeerLease, Scope, split_remote_id
 from iarnet.models.traffic import AppNetwork
 from iarnet.providers.base import ContainerProvider, ExecSession, ImageSource
+from iarnet.providers.capabilities import require_disk_measurement, require_task_files
 from iarnet.sharing.controlled_provider import ControlledProvider
 from iarnet.sharing.controllers import ControlTable
 from iarnet.sharing.leases import LeaseService
@@ -75,6 +76,8 @@ class MemberScope:
         self.leases = leases
         self.partition = leases.partitions.get(scope)
         self.owner = self.partition.owner
+        self.file_limits = leases.policy.files
+        self.transfer_slots = self.partition.transfer_slots
         self._member = member
         self._controllers = controllers
         self._as_adopter = as_adopter
@@ -103,13 +106,15 @@ class MemberScope:
         """Return the lock that keeps an application's network and its listeners in step."""
         return self.partition.lock(f"network {app}")
 
-    async def deploy(self, spec: InstanceSpec, secrets: Mapping[str, str]) -> Instance:
+    async def deploy(
+        self, spec: InstanceSpec, secrets: Mapping[str, str], inputs: IO[bytes] | None = None
+    ) -> Instance:
         """Validate the spec, reserve its resources and start it. See `ProviderScope.deploy`."""
         self.refuse(find_spec_refusal(spec), spec.component)
         for port in spec.ports:
             if port.host_port:
                 self.leases.accounting.require_publishable(port.host_port, port.host_ip)
-        return await run_to_completion(self._deploy(spec.model_copy(update={"owner": self.owner}), secrets))
+        return await run_to_completion(self._deploy(spec.model_copy(update={"owner": self.owner}), secrets, inputs))
 
     def refuse(self, refusal: Refusal | None, component: str = "") -> None:
         """Raise `ProviderRefused` if there is a refusal."""
@@ -121,7 +126,7 @@ class MemberScope:
                 hint="Remove the option, or run the component on one of the deploying node's own providers.",
             )
 
-    async def _deploy(self, spec: InstanceSpec, secrets: Mapping[str, str]) -> Instance:
+    async def _deploy(self, spec: InstanceSpec, secrets: Mapping[str, str], inputs: IO[bytes] | None) -> Instance:
         partition, accounting = self.partition, self.leases.accounting
         async with partition.lock(spec.name), self.hold_lease(spec.app) as lease:
             existing = await partition.provider.inspect(spec.name)
@@ -143,6 +148,8 @@ class MemberScope:
                 ports = [(port.host_port, port.protocol) for port in spec.ports if port.host_port]
                 if ports:
                     await accounting.claim_host_ports(lease, spec.name, ports)
+                if inputs and not (existing and existing.state in ("running", "exited")):
+                    await require_task_files(partition.provider).stage_files(spec, inputs)
                 with partition.secrets.provide(secrets):
                     await partition.secrets.keep_for_health_check(spec)
                     instance = await partition.provider.deploy(spec)
@@ -150,6 +157,8 @@ class MemberScope:
                 # The instance may exist, and the provider may be unable to say so.
                 if await partition.provider.inspect(spec.name) is None:
                     await accounting.release(lease, [spec.name])
+                    if inputs:
+                        await partition.remove_instance(spec.app, spec.name)
                 raise
             await self.leases.activate(lease.id, spec.epoch)
             return instance
@@ -238,6 +247,15 @@ class ScopedProvider:
     async def measure_volumes(self, owner: str) -> dict[str, int]:
         """Return the sizes of the scope's volumes."""
         return await self._provider.measure_volumes(self._owner)
+
+    async def measure_disk(self, name: str) -> int:
+        """Measure one of the scope's instances. Measurements are costly, so a borrower gets one at a time."""
+        async with self._partition.lock("disk measurement"):
+            return await require_disk_measurement(self._provider).measure_disk(_require_instance_name(name))
+
+    def export_outputs(self, name: str) -> AsyncGenerator[bytes, None]:
+        """Stream the outputs of one of the scope's instances. Its inputs are staged by `MemberScope.deploy`."""
+        return require_task_files(self._provider).export_outputs(_require_instance_name(name))
 
     async def stop(self, name: str) -> bool:
         """Stop one of the scope's instances. It keeps its resources, so that it can be restarted."""

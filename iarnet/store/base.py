@@ -5,7 +5,7 @@ Methods that write data of an app raise `NotFound` if the app was deleted.
 """
 
 import sys
-from collections.abc import AsyncGenerator, Callable, Collection, Mapping, Sequence
+from collections.abc import AsyncGenerator, AsyncIterable, Callable, Collection, Mapping, Sequence
 from datetime import datetime, timedelta
 from typing import Protocol
 
@@ -28,6 +28,7 @@ from iarnet.models.resources import Resources
 from iarnet.models.sharing import PeerLease, Scope
 from iarnet.models.source import GitSource, SourceSnapshot
 from iarnet.models.task import Task, TaskLogLine, TaskState
+from iarnet.models.task_files import FileSet
 from iarnet.models.task_template import TaskTemplate
 from iarnet.models.traffic import Endpoint, EndpointState, Route, Service
 from iarnet.models.usage import UsagePoint, UsageReport
@@ -810,6 +811,30 @@ class TaskLogRepository(Protocol):
         ...
 
 
+class TaskFileRepository(Protocol):
+    """Storage of uploads and outputs. Submitting a task refers to its sets, and deleting it ends that."""
+
+    async def put(
+        self, file_set: FileSet, content: AsyncIterable[bytes], expires_at: datetime, max_total_bytes: int
+    ) -> None:
+        """Store a set, which is invisible until it is complete. It replaces one with its ID and another digest.
+
+        Raises:
+            InsufficientCapacity: All sets together would exceed `max_total_bytes`.
+        """
+
+    async def get(self, id: str) -> FileSet:
+        """Return the description of a set. Raises `NotFound`."""
+        ...
+
+    def read(self, id: str, start: int, size: int) -> AsyncGenerator[bytes, None]:
+        """Stream a range of a set's content. Raises `NotFound`."""
+        ...
+
+    async def delete_unused(self, now: datetime) -> None:
+        """Delete the sets that have expired and that no task refers to."""
+
+
 class Store(Protocol):
     """The repositories of one database."""
 
@@ -869,6 +894,10 @@ class Store(Protocol):
     @property
     def task_logs(self) -> TaskLogRepository:
         """The output of tasks."""
+
+    @property
+    def task_files(self) -> TaskFileRepository:
+        """The input and output files of tasks."""
 
     @property
     def peer_leases(self) -> PeerLeaseRepository:

@@ -20,6 +20,7 @@ from iarnet.store.peers import SqlPeerRepository
 from iarnet.store.providers import SqlProviderRepository
 from iarnet.store.revisions import SqlRevisionRepository
 from iarnet.store.secrets import SqlSecretRepository
+from iarnet.store.task_files import SqlTaskFileRepository
 from iarnet.store.task_logs import SqlTaskLogRepository
 from iarnet.store.task_templates import SqlTaskTemplateRepository
 from iarnet.store.tasks import SqlTaskRepository
@@ -47,6 +48,7 @@ class SqlStore:
         self.task_templates = SqlTaskTemplateRepository(database)
         self.tasks = SqlTaskRepository(database, clock)
         self.task_logs = SqlTaskLogRepository(database)
+        self.task_files = SqlTaskFileRepository(database)
         self.peer_leases = SqlPeerLeaseRepository(database)
         self.controls = SqlControlRepository(database, clock)
         self.traffic = SqlTrafficRepository(database)

@@ -33,6 +33,7 @@ from iarnet.models.provider import ProviderRegistration, ProviderState
 from iarnet.models.sharing import PeerLease
 from iarnet.models.source import GitSource, SourceSnapshot
 from iarnet.models.task import Task, TaskLogLine
+from iarnet.models.task_files import FileSet
 from iarnet.models.task_template import TaskTemplate
 from iarnet.models.traffic import Endpoint, Route, Service
 from iarnet.models.usage import METRICS, UsageReport
@@ -459,4 +460,30 @@ task_logs = Table(
     Column("task_id", Text, ForeignKey("tasks.id", ondelete="CASCADE"), primary_key=True),
     Column("end_offset", BigInteger, primary_key=True, autoincrement=False),
     Column("line", JsonDocument(TaskLogLine), nullable=False),
+)
+
+file_sets = Table(
+    "file_sets",
+    metadata,
+    Column("id", Text, primary_key=True),
+    Column("size_bytes", BigInteger, nullable=False),
+    Column("is_complete", Boolean, nullable=False),
+    Column("expires_at", UtcDateTime, nullable=False),
+    Column("file_set", JsonDocument(FileSet), nullable=False),
+)
+
+file_chunks = Table(
+    "file_chunks",
+    metadata,
+    Column("file_set_id", Text, ForeignKey("file_sets.id", ondelete="CASCADE"), primary_key=True),
+    Column("position", Integer, primary_key=True, autoincrement=False),
+    Column("data", LargeBinary, nullable=False),
+)
+
+# A task refers to outputs before they exist, so `file_set_id` is no foreign key.
+file_set_references = Table(
+    "file_set_references",
+    metadata,
+    Column("task_id", Text, ForeignKey("tasks.id", ondelete="CASCADE"), primary_key=True),
+    Column("file_set_id", Text, primary_key=True, index=True),
 )

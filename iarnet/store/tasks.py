@@ -15,6 +15,7 @@ from iarnet.store.database import Database
 from iarnet.store.ledger import release_leases, reserve_leases
 from iarnet.store.statements import delete_rows, select_rows
 from iarnet.store.tables import task_dependencies, tasks
+from iarnet.store.task_files import add_file_references
 
 _PRUNE_BATCH = 500
 _BLOCKED = "Waiting for its dependencies to succeed."
@@ -163,6 +164,7 @@ def _submit(connection: Connection, submitted: Sequence[Task], now: datetime) ->
     blocked = {"state": "blocked", "message": _BLOCKED}
     stored = [task.model_copy(update=blocked) if task.dependencies else task for task in submitted]
     connection.execute(tasks.insert(), [{"id": t.id, "state": t.state, "notice": 1, "task": t} for t in stored])
+    add_file_references(connection, stored)
     if edges := [{"task_id": task.id, "dependency_id": id} for task in stored for id in task.dependencies]:
         connection.execute(task_dependencies.insert(), edges)
     for dependency in (each for each in earlier if each.is_finished):

@@ -4,6 +4,7 @@ from dataclasses import dataclass
 from typing import Protocol
 
 from iarnet.models.task import Task, TaskNotice
+from iarnet.models.task_files import FileLimits
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -17,6 +18,8 @@ class TaskPolicy:
     timeout_s: float
     cleanup: bool
     max_log_bytes: int
+    file_limits: FileLimits
+    max_file_storage_bytes: int
     retention_s: float
 
 

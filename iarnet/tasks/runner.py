@@ -7,6 +7,7 @@ instance that has started is never started again.
 import asyncio
 import time
 from collections.abc import Coroutine
+from contextlib import AsyncExitStack
 from dataclasses import dataclass
 from datetime import timedelta
 from typing import Any, TypeVar
@@ -28,12 +29,18 @@ from iarnet.models.task import Task, TaskError, TaskOutcome
 from iarnet.models.workload import TASK_EPOCH
 from iarnet.planning import task_lifecycle as lifecycle
 from iarnet.providers.base import ImageSource, Provider, Providers
-from iarnet.providers.capabilities import get_disk_measurement, get_image_store, select_image_source
+from iarnet.providers.capabilities import (
+    get_disk_measurement,
+    get_image_store,
+    require_task_files,
+    select_image_source,
+)
 from iarnet.runtime import fault_injection
 from iarnet.secrets.base import SecretStore
 from iarnet.store.base import Clock, Store
 from iarnet.tasks.base import TaskPolicy
 from iarnet.tasks.dispatcher import TaskDispatcher
+from iarnet.tasks.files import TaskFileService
 from iarnet.tasks.janitor import TaskJanitor
 from iarnet.tasks.log_collector import TaskLogCollector
 
@@ -65,6 +72,7 @@ class TaskRunner:
         self._logs = TaskLogCollector(
             self.store.task_logs, self.secrets.redact, self.policy.max_log_bytes, self.clock
         )
+        self._files = TaskFileService(self.store, self.policy, self.clock)
         self._locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
 
     async def run_attempt(self, task_id: str) -> Task:
@@ -112,6 +120,8 @@ class TaskRunner:
                 raise
             task = await self._decide(task, ("failed", self._describe_error(error)))
         fault_injection.crash_if_fault_armed("task.decided")
+        if lifecycle.awaits_outputs(task):
+            task = await self._collect_outputs(task, provider)
         has_exited = task.attempts[-1].exit_code is not None
         is_retained = has_exited and not task.spec.cleanup and not lifecycle.will_retry(task)
         if not is_retained:
@@ -145,6 +155,14 @@ class TaskRunner:
         if image_store := get_image_store(provider):
             source = select_image_source(self.images, provider)
             await self._await_unless_stopped(task, image_store.ensure_image(spec.image, source))
+        async with AsyncExitStack() as stack:
+            if spec.task_files:
+                inputs = await stack.enter_async_context(self._files.open_inputs(task))
+                await require_task_files(provider).stage_files(spec, inputs)
+                fault_injection.crash_if_fault_armed("task.staged")
+            return await self._launch(task, spec, provider)
+
+    async def _launch(self, task: Task, spec: InstanceSpec, provider: Provider) -> Instance:
         await self.janitor.wait_for_release(provider.info.id)
         instance = await provider.deploy(spec)
         if instance.state in _STARTED_STATES:
@@ -250,6 +268,16 @@ class TaskRunner:
         where, hint = "resources.storage_bytes", "Request more disk space."
         return "failed", TaskError(code="DiskLimitExceeded", message=message, where=where, hint=hint)
 
+    async def _collect_outputs(self, task: Task, provider: Provider) -> Task:
+        try:
+            outputs = await self._files.collect_outputs(task, require_task_files(provider))
+        except (ProviderUnavailable, StoreUnavailable):
+            raise
+        except IarnetError as error:
+            outputs = lifecycle.describe_lost_outputs(self._describe_error(error))
+        fault_injection.crash_if_fault_armed("task.collected")
+        return await self.store.tasks.update(task.id, lambda current: lifecycle.record_outputs(current, outputs))
+
     async def _handle_outage(self, task_id: str, error: ProviderUnavailable) -> Task:
         """End an attempt on a provider that is gone, if nothing is gained by waiting for it. Otherwise raise.
 
@@ -259,10 +287,14 @@ class TaskRunner:
         id = task.attempts[-1].provider_id
         state = next((s for s in await self.store.providers.list_states() if s.info.id == id), None)
         verdict = self._check_deadline(task)
-        if state is None or (state.status == "unreachable" and (verdict or task.attempts[-1].outcome)):
+        is_complete = task.attempts[-1].outcome and not lifecycle.awaits_outputs(task)
+        if state is None or (state.status == "unreachable" and (verdict or is_complete)):
             message = f"Provider {id} is unreachable, so the result is unknown. {error.message}"
             hint = "If the instance still exists, it is removed when the provider returns."
             lost = TaskError(code=error.code, message=message, where=id, hint=hint)
+            if lifecycle.awaits_outputs(task):
+                outputs = lifecycle.describe_lost_outputs(lost)
+                await self.store.tasks.update(task_id, lambda current: lifecycle.record_outputs(current, outputs))
             return await self._end(await self._decide(task, ("stopped" if task.is_stop_requested else "lost", lost)))
         message = f"Waiting for provider {id}, which does not respond. Stop the task to give up on it."
         await self.store.tasks.update(task_id, lambda current: current.model_copy(update={"message": message}))

@@ -20,6 +20,7 @@ from iarnet.secrets.base import SecretStore, is_reserved_secret
 from iarnet.store.base import Clock, Store
 from iarnet.tasks.base import TaskPolicy
 from iarnet.tasks.dispatcher import TaskDispatcher
+from iarnet.tasks.files import TaskFileService
 from iarnet.tasks.janitor import TaskJanitor
 
 _MAINTENANCE_INTERVAL_S = 30.0
@@ -41,13 +42,16 @@ class TaskService:
     policy: TaskPolicy
     clock: Clock
 
+    def __post_init__(self) -> None:
+        self.files = TaskFileService(self.store, self.policy, self.clock)
+
     async def submit(self, submission: TaskSubmission, actor: str) -> list[Task]:
         """Queue the tasks of a submission, or return those of an earlier one with the same idempotency key.
 
         Raises:
             InsufficientCapacity: A task can never fit.
             DependencyCycle: The tasks depend on each other in a cycle.
-            NotFound: A secret or a dependency does not exist.
+            NotFound: A secret, an upload or a dependency does not exist.
             InvalidInput: A name is used twice, or a secret is reserved.
             AlreadyExists: The key was used for a different submission.
         """
@@ -80,8 +84,11 @@ class TaskService:
         return task
 
     async def remove(self, task_id: str) -> None:
-        """Delete a task, its log and its retained instance. Raises `NotFound`, or `Conflict` unless it has ended."""
-        await self._remove_instance(await self.store.tasks.delete(task_id))
+        """Delete a task, its log, files and retained instance. Raises `NotFound`, or `Conflict` until it ends."""
+        task = await self.store.tasks.delete(task_id)
+        if task.spec.uses_files:
+            await self.store.task_files.delete_unused(self.clock())
+        await self._remove_instance(task)
 
     async def follow(self, task_id: str, after: int) -> AsyncIterator[TaskLogLine | Task]:
         """Yield the lines after an offset, and the task whenever its state or message changes, until it has ended."""
@@ -108,6 +115,7 @@ class TaskService:
                 expiry = self.clock() - timedelta(seconds=self.policy.retention_s)
                 for task in await self.store.tasks.delete_finished(expiry):
                     await self._remove_instance(task)
+                await self.store.task_files.delete_unused(self.clock())
                 await self.dispatcher.restart_missing_workflows()
             except IarnetError as error:
                 log.warning("maintaining tasks failed", problem=error.message)
@@ -120,6 +128,7 @@ class TaskService:
             for spec in specs:
                 await self._require_secrets(spec)
                 require_possible_fit(spec, states)
+            await self.files.check_inputs(tasks)
         stored = await self.store.tasks.submit([self._apply_defaults(task) for task in tasks])
         self.dispatcher.wake()
         return stored

@@ -1,18 +1,21 @@
 """A harness that reaches another harness's provider as a peer does, over gRPC and mTLS on loopback."""
 
+import asyncio
 import hashlib
 import io
 import json
 from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager
 from dataclasses import dataclass, field
-from typing import Any
+from typing import IO, Any
 
 from iarnet.errors import NotFound
 from iarnet.models.instance import Instance, InstanceSpec
 from iarnet.models.network import Member
 from iarnet.models.provider import ProviderInfo
+from iarnet.models.task_files import FileLimits
 from iarnet.providers.base import Provider
+from iarnet.providers.capabilities import require_task_files
 from iarnet.providers.docker.image_archive import LayeredImage
 from iarnet.providers.peer.dispatcher import register_provider_methods
 from iarnet.providers.peer.provider import PeerProvider
@@ -30,13 +33,19 @@ class OpenScope:
     owner: str
     get_provider: Callable[[], Provider]
     received: list[Mapping[str, str]] = field(default_factory=list)
+    file_limits: FileLimits = field(default_factory=FileLimits)
+    transfer_slots: asyncio.Semaphore = field(default_factory=asyncio.Semaphore)
 
     @property
     def provider(self) -> Provider:
         return self.get_provider()
 
-    async def deploy(self, spec: InstanceSpec, secrets: Mapping[str, str]) -> Instance:
+    async def deploy(
+        self, spec: InstanceSpec, secrets: Mapping[str, str], inputs: IO[bytes] | None = None
+    ) -> Instance:
         self.received.append(secrets)
+        if inputs:
+            await require_task_files(self.provider).stage_files(spec, inputs)
         return await self.provider.deploy(spec)
 
 

@@ -1,6 +1,7 @@
 """The contract of `iarnet/providers/base.py`, which every provider must fulfill."""
 
 import asyncio
+import io
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import AsyncExitStack
 from datetime import timedelta
@@ -26,10 +27,12 @@ from iarnet.models.component import HealthCheck, Volume
 from iarnet.models.instance import ExecResult, InstanceSpec, ListeningSocket, LogLine, LogQuery, PortBinding
 from iarnet.models.provider import ProviderEvent
 from iarnet.models.reconciliation import ManagedResource
-from iarnet.models.resources import Resources
+from iarnet.models.resources import MIB, Resources
 from iarnet.providers.base import AppNetworks, Exec, ExecSession, HostPorts, ImageStore, PortInspection, Provider
+from iarnet.providers.capabilities import require_disk_measurement, require_task_files
 from iarnet.providers.exec_result import collect_exec_result
 from iarnet.providers.kubernetes.provider import CAPABILITIES
+from tests.archives import DIRECTORY, pack_files, unpack_files
 from tests.contract.core_provider import CORE_CAPABILITIES
 from tests.contract.docker_engine import engine_url
 from tests.contract.engine_access import EngineAccess, open_engine_access
@@ -80,7 +83,7 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
     params += [
         pytest.param(id, marks=[*marks, pytest.mark.slow] if id == "kubernetes" else [])
         for id, supported in LIMITED_HARNESSES.items()
-        if all(supported[name] for name in required)
+        if all(supported[name] and supported[name] not in ("none", "native") for name in required)
     ]
     metafunc.parametrize("harness", params, indirect=True)
 
@@ -321,6 +324,45 @@ async def test_deploying_again_adopts(harness: ProviderHarness) -> None:
     await harness.exit_instance(first.name, 1)
     revived = await harness.restarted().deploy(instance_spec(harness, epoch=2))
     assert (revived.id, revived.state, revived.exit_code) == (first.id, "running", None)
+
+
+@pytest.mark.requires("task_files")
+async def test_job_reads_its_inputs_and_its_outputs_are_exported(harness: ProviderHarness) -> None:
+    await harness.provider.check_health()
+    content, files = bytes(range(256)) * 1100, require_task_files(harness.provider)
+    script = 'cd "$IARNET_OUTPUT_DIR" && mkdir b && cp "$IARNET_INPUT_DIR/a/data" b/copy && ln -s /etc/passwd link'
+    spec = instance_spec(harness, kind="job", command=("sh", "-c", script), ports=(), task_files=True)
+    for _ in range(2):  # as after a crash before the start
+        inputs = io.BytesIO(pack_files({"a": DIRECTORY, "a/data": content}))
+        await files.stage_files(spec, inputs)
+    await harness.provider.deploy(spec)
+    if memory := getattr(harness, "memory", None):
+        memory.write_file(spec.name, unpack_files(memory.inputs[spec.name])["a/data"], "b/copy")
+        memory.exit_instance(spec.name)
+    await harness.provider.wait_ready(spec, "completed")
+    restarted = harness.restarted()
+    await restarted.check_health()
+    exported = [chunk async for chunk in require_task_files(restarted).export_outputs(spec.name)]
+    assert unpack_files(b"".join(exported)) == {"b/copy": content}
+    await harness.provider.remove(spec.name, 1)
+    with pytest.raises(NotFound):
+        await anext(files.export_outputs(spec.name))
+
+
+@pytest.mark.requires("disk_limit")
+async def test_disk_measurement_counts_what_an_instance_has_written(harness: ProviderHarness) -> None:
+    await harness.provider.check_health()
+    disks = require_disk_measurement(harness.provider)
+    script = "dd if=/dev/zero of=/tmp/filler bs=1048576 count=3"
+    spec = instance_spec(harness, kind="job", command=("sh", "-c", script), ports=())
+    with pytest.raises(NotFound):
+        await disks.measure_disk(spec.name)
+    await harness.provider.deploy(spec)
+    if memory := getattr(harness, "memory", None):
+        memory.write_file(spec.name, bytes(3 * MIB))
+        memory.exit_instance(spec.name)
+    await harness.provider.wait_ready(spec, "completed")
+    assert 3 * MIB <= await disks.measure_disk(spec.name) < 4 * MIB
 
 
 async def test_succeeded_job_is_not_restarted(harness: ProviderHarness) -> None:

@@ -2,7 +2,9 @@
 
 from typing import Any
 
-from tests.e2e.harness import NodeProcess, until
+import httpx
+
+from tests.e2e.harness import HTTP, NodeProcess, until
 
 IMAGE = "busybox:stable"
 MIB = 1024**2
@@ -41,3 +43,9 @@ def read_output(node: NodeProcess, task_id: str) -> list[str]:
 
 def wait_for_output(node: NodeProcess, task_id: str, text: str, within_s: float = 180.0) -> None:
     until(lambda: text in read_output(node, task_id), f"task {task_id} prints {text!r}", within_s)
+
+
+def upload(node: NodeProcess, body: bytes, query: str = "") -> httpx.Response:
+    """Upload an input."""
+    headers = {"Authorization": f"Bearer {node.token}"}
+    return HTTP.post(f"{node.url}/api/v1/task-uploads?{query}", content=body, headers=headers)

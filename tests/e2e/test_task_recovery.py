@@ -36,7 +36,7 @@ def count_leftovers(node: NodeProcess) -> int:
 @pytest.mark.parametrize("point", _POINTS)
 def test_failing_task_runs_exactly_once(node: NodeProcess, point: str) -> None:
     (node.directory / point).touch()
-    spec = describe_script("echo once; exit 5")
+    spec = describe_script("echo once | tee $IARNET_OUTPUT_DIR/word; exit 5", outputs=True)
     try:
         submit(node, spec, idempotency_key=point)
     except Exception:
@@ -46,6 +46,7 @@ def test_failing_task_runs_exactly_once(node: NodeProcess, point: str) -> None:
     (id,) = submit(node, spec, idempotency_key=point)
     task = wait_for_end(node, id)
     assert (task["exit_code"], len(task["attempts"]), read_output(node, id)) == (5, 1, ["once"])
+    assert node.api("GET", f"/api/v1/tasks/{id}/download?path=word").text == "once\n"
     until(lambda: not count_leftovers(node), "nothing is left")
 
 

@@ -55,4 +55,5 @@ def create_sharing_policy(settings: Settings) -> SharingPolicy:
         host_ports=settings.docker.port_range,
         network_pool=settings.docker.network_pool,
         builds=sharing.builds,
+        files=settings.tasks.file_limits,
     )

@@ -40,6 +40,8 @@ class NodeTasks:
             timeout_s=tasks.timeout_s,
             cleanup=tasks.cleanup,
             max_log_bytes=tasks.max_log_bytes,
+            file_limits=tasks.file_limits,
+            max_file_storage_bytes=tasks.max_file_storage_bytes,
             retention_s=tasks.retention_s,
         )
         dispatcher = TaskDispatcher(store, TemporalTaskWorkflows(client), policy)

@@ -69,7 +69,12 @@ def parse_architecture(info: dict[str, Any]) -> str:
 
 def _detected_fields(info: dict[str, Any], *, gateway: bool, lowest_port: int = 1) -> dict[str, Any]:
     capabilities = ProviderCapabilities(
-        gpu="nvidia" in (info.get("Runtimes") or {}), gateway=gateway, tunnels=gateway, lowest_port=lowest_port
+        gpu="nvidia" in (info.get("Runtimes") or {}),
+        gateway=gateway,
+        tunnels=gateway,
+        lowest_port=lowest_port,
+        disk_limit="measured",
+        task_files=True,
     )
     return {"architecture": parse_architecture(info), "capabilities": capabilities}
 

@@ -2,10 +2,10 @@
 
 import asyncio
 import time
-from collections.abc import AsyncIterator, Callable, Sequence
+from collections.abc import AsyncGenerator, AsyncIterator, Callable, Sequence
 from contextlib import aclosing, suppress
 from pathlib import Path
-from typing import Any
+from typing import IO, Any
 from weakref import WeakValueDictionary
 
 from iarnet.docker_engine.client import DockerEngineClient, none_if_not_found
@@ -36,7 +36,7 @@ from iarnet.models.traffic import AppNetwork
 from iarnet.observability.tracing import trace_methods
 from iarnet.providers.base import ImageSource, SecretReader
 from iarnet.providers.container_inputs import rewrite_fixed_addresses
-from iarnet.providers.docker import events, exec, logs
+from iarnet.providers.docker import disk_usage, events, exec, logs, task_files
 from iarnet.providers.docker.borrowed_images import BorrowedImages
 from iarnet.providers.docker.container_files import ContainerFileCopier
 from iarnet.providers.docker.container_spec import (
@@ -70,6 +70,7 @@ from iarnet.providers.docker.stop import ContainerStopper
 from iarnet.providers.docker.usage_sampler import UsageSampler
 from iarnet.providers.docker.volumes import DockerVolumes
 from iarnet.providers.readiness import poll_until_ready
+from iarnet.providers.staged_inputs import StagedInputs
 from iarnet.runtime import fault_injection
 from iarnet.runtime.ssrf_guard import NO_PRIVATE_HOSTS, HostAllowlist
 from iarnet.secrets.base import resolve_secret_references
@@ -147,6 +148,7 @@ class DockerProvider:
         self._fence = EpochFence(self._engine, owner, info.id)
         self._volumes = DockerVolumes(self._engine, self._slow_engine, self._names)
         self._files = ContainerFileCopier(self._engine, secrets)
+        self._staged = StagedInputs(info.id)
         self._inventory = ResourceInventory(self._engine, info.id)
         self._ports = HostPortChecker(self._engine, publish_address)
         self._images = ImageFetcher(self._slow_engine, credentials=credentials)
@@ -194,6 +196,7 @@ class DockerProvider:
     async def remove(self, name: str, epoch: int) -> bool:
         """Stop and remove the container, keeping volumes that may hold data. Return whether it was killed."""
         async with self._lock(name):
+            self._staged.discard(name)
             found = await self._inspect_container(name)
             if found is None:
                 return False
@@ -245,6 +248,24 @@ class DockerProvider:
         usage = await self._slow_engine.query(lambda c: c.df())
         owned = (each for each in usage["Volumes"] or () if (each["Labels"] or {}).get(OWNER_LABEL) == owner)
         return {each["Name"]: each["UsageData"]["Size"] for each in owned if each["UsageData"]["Size"] >= 0}
+
+    async def measure_disk(self, name: str) -> int:
+        """Return the size of the container's writable layer and volumes."""
+        found = await self._require_container(name)
+        return await self._slow_engine.query(lambda c: disk_usage.measure_container(c, found))
+
+    async def stage_files(self, spec: InstanceSpec, inputs: IO[bytes]) -> None:
+        """Keep the archive for `deploy`, which copies it into the container before it starts."""
+        self._staged.add(spec.name, inputs)
+
+    async def export_outputs(self, name: str) -> AsyncGenerator[bytes, None]:
+        """Stream the container's output directory, as `docker cp` does."""
+        id = (await self._require_container(name))["Id"]
+        async with aclosing(
+            self._slow_engine.stream(lambda c: task_files.open_outputs(c, id), max_buffered=8)
+        ) as tar:
+            async for chunk in tar:
+                yield chunk
 
     async def stop(self, name: str) -> bool:
         """Stop the instance's container, and return whether it had to be killed."""
@@ -446,7 +467,7 @@ class DockerProvider:
         env = {
             name: rewrite_fixed_addresses(value, spec.gateway_hosts, addresses)
             for name, value in (await self._resolve_env(spec)).items()
-        }
+        } | (task_files.DIRECTORY_VARIABLES if spec.task_files else {})
         body = container_config(
             spec,
             env,
@@ -527,6 +548,9 @@ class DockerProvider:
             ) from None
 
     async def _start(self, spec: InstanceSpec, id: str) -> Instance:
+        if spec.task_files:
+            inputs = self._staged.require(spec.name)
+            await self._slow_engine.call(lambda c: task_files.copy_inputs(c, id, inputs))
         async with self._start_slots:
             await self._fence.admit(spec.app, spec.epoch)
             # Copy the files before every start: the process that created the container may have died before copying

@@ -4,10 +4,12 @@ An instance runs until a test changes it, for example with `exit_instance` or `b
 """
 
 import asyncio
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Sequence
+import io
+import tarfile
+from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Iterable, Sequence
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
-from typing import Literal
+from typing import IO, Literal
 
 from iarnet.errors import (
     Conflict,
@@ -51,6 +53,8 @@ class _Entry:
     ready: bool = True
     broken: bool = False
     listeners: tuple[ListeningSocket, ...] | None = None
+    disk_bytes: int = 0
+    outputs: dict[str, bytes] = field(default_factory=dict)
     lines: list[LogLine] = field(default_factory=list)
     changed: asyncio.Event = field(default_factory=asyncio.Event)
 
@@ -89,11 +93,14 @@ class MemoryProvider:
         pause: Callable[[str, str], Awaitable[None]] | None = None,
         clock: Callable[[], datetime] = lambda: datetime.now(UTC),
     ) -> None:
-        capabilities = ProviderCapabilities(gpu=total.gpu_millis > 0, gateway=network is not None)
+        capabilities = ProviderCapabilities(
+            gpu=total.gpu_millis > 0, gateway=network is not None, disk_limit="measured", task_files=True
+        )
         self.info = ProviderInfo(id=id, name=id, type="memory", home=home, capabilities=capabilities)
         self.reachable = True
         self.networks: set[str] = set()
         self.volumes: set[str] = set()
+        self.inputs: dict[str, bytes] = {}
         self._owner = owner
         self._total = total
         self._images = None if images is None else set(images)
@@ -137,6 +144,13 @@ class MemoryProvider:
         entry = self._get_entry(name)
         entry.lines.append(LogLine(instance=name, time=self._clock(), stream=stream, text=text))
         entry.changed.set()
+
+    def write_file(self, name: str, content: bytes, output: str = "") -> None:
+        """Simulate an instance that writes a file; with `output`, at that path in its output directory."""
+        entry = self._get_entry(name)
+        entry.disk_bytes += len(content)
+        if output:
+            entry.outputs[output] = content
 
     def hold_port(self, port: int, protocol: str = "tcp") -> None:
         """Simulate an unrelated process that listens on a host port."""
@@ -229,6 +243,7 @@ class MemoryProvider:
         """Delete the instance, emitting `died` if it was running and then `removed`."""
         await self._step("remove", name)
         self._reject_foreign(name)
+        self.inputs.pop(name, None)
         entry = self._entries.get(name)
         if entry is None:
             return False
@@ -286,6 +301,27 @@ class MemoryProvider:
         """Report every volume as empty."""
         await self._step("measure_volumes")
         return dict.fromkeys(self.volumes, 0) if self._owner in (owner, None) else {}
+
+    async def measure_disk(self, name: str) -> int:
+        """Return the size of the files added by `write_file`."""
+        await self._step("measure_disk", name)
+        return self._get_entry(name).disk_bytes
+
+    async def stage_files(self, spec: InstanceSpec, inputs: IO[bytes]) -> None:
+        """Keep the archive in `inputs`."""
+        await self._step("stage_files", spec.name)
+        self.inputs[spec.name] = inputs.read()
+
+    async def export_outputs(self, name: str) -> AsyncGenerator[bytes, None]:
+        """Stream the outputs added by `write_file`."""
+        await self._step("export_outputs", name)
+        stream = io.BytesIO()
+        with tarfile.open(fileobj=stream, mode="w") as archive:
+            for path, content in self._get_entry(name).outputs.items():
+                member = tarfile.TarInfo(path)
+                member.size = len(content)
+                archive.addfile(member, io.BytesIO(content))
+        yield stream.getvalue()
 
     async def stop(self, name: str) -> bool:
         """Stop the instance, emitting `died` if it was running. A simulated instance never has to be killed."""

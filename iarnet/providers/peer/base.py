@@ -1,10 +1,12 @@
 """The interface between the dispatcher of a member's calls and the node that owns the provider."""
 
+import asyncio
 from collections.abc import Mapping
-from typing import Protocol
+from typing import IO, Protocol
 
 from iarnet.models.instance import Instance, InstanceSpec
 from iarnet.models.network import Member
+from iarnet.models.task_files import FileLimits
 from iarnet.providers.base import Provider
 
 
@@ -22,8 +24,18 @@ class ProviderScope(Protocol):
     def provider(self) -> Provider:
         """The provider, restricted to the borrower's objects. Its `deploy` is called only by the scope."""
 
-    async def deploy(self, spec: InstanceSpec, secrets: Mapping[str, str]) -> Instance:
-        """Deploy as `Provider.deploy` does.
+    @property
+    def file_limits(self) -> FileLimits:
+        """The owner's limits on the inputs of one instance, and on its outputs."""
+
+    @property
+    def transfer_slots(self) -> asyncio.Semaphore:
+        """Limits how many archives of the borrower's files the owner holds at a time."""
+
+    async def deploy(
+        self, spec: InstanceSpec, secrets: Mapping[str, str], inputs: IO[bytes] | None = None
+    ) -> Instance:
+        """Deploy as `Provider.deploy` does, after staging `inputs`, which is a trusted archive.
 
         `secrets` has the values of exactly the secrets that the spec refers to, by the borrower's names. No other
         call carries any, so the scope keeps those that a health check needs. The spec's hash must not change.

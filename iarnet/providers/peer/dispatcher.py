@@ -13,15 +13,20 @@ from iarnet.providers.peer.exec import serve_exec
 from iarnet.providers.peer.images import serve_image
 from iarnet.providers.peer.methods import (
     CALLS,
+    DEPLOY_WITH_FILES,
     ENSURE_IMAGE,
     EXECUTE,
+    EXPORT_OUTPUTS,
     FEEDS,
     Arguments,
     Call,
+    DeployArguments,
     ExecuteArguments,
     Feed,
     ImageArguments,
+    InstanceArguments,
 )
+from iarnet.providers.peer.task_files import serve_deployment, serve_outputs
 
 
 def register_provider_methods(methods: PeerMethods, scopes: ProviderScopes) -> None:
@@ -32,6 +37,8 @@ def register_provider_methods(methods: PeerMethods, scopes: ProviderScopes) -> N
         methods.add_stream(feed.name, partial(_answer_stream, scopes, feed.arguments, partial(_serve_feed, feed)))
     methods.add_stream(EXECUTE, partial(_answer_stream, scopes, ExecuteArguments, serve_exec))
     methods.add_stream(ENSURE_IMAGE, partial(_answer_stream, scopes, ImageArguments, serve_image))
+    methods.add_stream(DEPLOY_WITH_FILES, partial(_answer_stream, scopes, DeployArguments, serve_deployment))
+    methods.add_stream(EXPORT_OUTPUTS, partial(_answer_stream, scopes, InstanceArguments, serve_outputs))
 
 
 async def _answer_call(

@@ -28,6 +28,8 @@ Result = TypeVar("Result")
 
 EXECUTE = "provider.execute"
 ENSURE_IMAGE = "provider.ensure_image"
+DEPLOY_WITH_FILES = "provider.deploy_with_files"
+EXPORT_OUTPUTS = "provider.export_outputs"
 
 _STOP_TIMEOUT_S = MAX_STOP_GRACE_PERIOD_S + 120
 # The limit of the activities that make these calls.
@@ -227,6 +229,13 @@ REMOVE_MANAGED_OBJECT = Call(
 MEASURE_VOLUMES = Call(
     "provider.measure_volumes", NoArguments, dict[str, int], lambda s, _: s.provider.measure_volumes(s.owner), 120.0
 )
+MEASURE_DISK = Call(
+    "provider.measure_disk",
+    InstanceArguments,
+    int,
+    lambda s, a: capabilities.require_disk_measurement(s.provider).measure_disk(a.name),
+    120.0,
+)
 PROBE = Call("provider.probe", ProbeArguments, ProbeResult, lambda s, a: s.provider.probe(a.name, a.check))
 LIST_LISTENERS = Call(
     "provider.list_listeners", InstanceArguments, tuple[ListeningSocket, ...] | None, _list_listeners
@@ -254,7 +263,7 @@ EVENTS = Feed("provider.events", NoArguments, ProviderEvent, lambda s, _: s.prov
 
 CALLS: tuple[Call[Any, Any], ...] = (
     *(CHECK_HEALTH, CAPACITY, USAGE, DEPLOY, WAIT_READY, STOP, RESTART, REMOVE, RELEASE, INSPECT, LIST_INSTANCES),
-    *(LIST_MANAGED_OBJECTS, REMOVE_MANAGED_OBJECT, MEASURE_VOLUMES, PROBE, LIST_LISTENERS),
+    *(LIST_MANAGED_OBJECTS, REMOVE_MANAGED_OBJECT, MEASURE_VOLUMES, MEASURE_DISK, PROBE, LIST_LISTENERS),
     *(LIST_IMAGE_VOLUME_PATHS, ENSURE_NETWORK, IS_HOST_PORT_FREE),
 )
 FEEDS: tuple[Feed[Any, Any], ...] = (LOGS, EVENTS)

@@ -4,6 +4,7 @@ import re
 import time
 from collections.abc import AsyncGenerator, AsyncIterator, Sequence
 from contextlib import aclosing
+from typing import IO
 
 from pydantic import ValidationError
 
@@ -18,13 +19,14 @@ from iarnet.models.traffic import AppNetwork
 from iarnet.network.base import CALL_TIMEOUT_S, PeerCalls
 from iarnet.observability.tracing import trace_methods
 from iarnet.providers.base import ImageSource, SecretReader
-from iarnet.providers.peer import methods
+from iarnet.providers.peer import methods, task_files
 from iarnet.providers.peer.codec import decode_reply, invalid_reply_error
 from iarnet.providers.peer.connection import PeerConnection
 from iarnet.providers.peer.exec import PeerExecSession
 from iarnet.providers.peer.images import send_image
 from iarnet.providers.peer.methods import Arguments, Feed, InstanceArguments, NoArguments, Result
 from iarnet.providers.peer.secrets import list_secret_names, read_secrets
+from iarnet.providers.staged_inputs import StagedInputs
 
 # Instances become part of workflow payloads.
 _MAX_INSTANCE_BYTES = 64 * 1024
@@ -56,6 +58,7 @@ class PeerProvider:
         self._call = self.connection.call
         self._owner = owner
         self._secrets = secrets
+        self._staged = StagedInputs(info.id)
 
     async def capacity(self) -> Capacity:
         """Return the capacity that the peer reports."""
@@ -78,6 +81,8 @@ class PeerProvider:
         await self.connection.wait_for_confirmation()
         self._validate_spec(spec)
         arguments = methods.DeployArguments(spec=spec, secrets=await read_secrets(spec, self._secrets))
+        if inputs := self._staged.find(spec.name):
+            return self._accept_deployed(await task_files.deploy_with_files(self.connection, arguments, inputs), spec)
         return self._accept_deployed(await self._call(methods.DEPLOY, arguments), spec)
 
     async def wait_ready(
@@ -101,6 +106,7 @@ class PeerProvider:
 
     async def remove(self, name: str, epoch: int) -> bool:
         """Stop and remove the instance."""
+        self._staged.discard(name)
         return await self._call(methods.REMOVE, methods.RemoveArguments(name=name, epoch=epoch))
 
     async def release(self, app: str, epoch: int, volumes: tuple[str, ...] = ()) -> None:
@@ -120,6 +126,18 @@ class PeerProvider:
     async def measure_volumes(self, owner: str) -> dict[str, int]:
         """Return the sizes of this node's volumes on the peer."""
         return await self._call(methods.MEASURE_VOLUMES, NoArguments()) if owner == self._owner else {}
+
+    async def measure_disk(self, name: str) -> int:
+        """Let the peer measure what the instance has written."""
+        return await self._call(methods.MEASURE_DISK, InstanceArguments(name=name))
+
+    async def stage_files(self, spec: InstanceSpec, inputs: IO[bytes]) -> None:
+        """Keep the archive for `deploy`, which sends it."""
+        self._staged.add(spec.name, inputs)
+
+    def export_outputs(self, name: str) -> AsyncGenerator[bytes, None]:
+        """Stream the instance's output directory, unless it exceeds the peer's limits."""
+        return task_files.export_outputs(self.connection, name)
 
     async def stop(self, name: str) -> bool:
         """Stop the instance."""

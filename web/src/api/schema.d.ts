@@ -2298,6 +2298,66 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/v1/task-uploads": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Upload an input
+         * @description Store the body for use in the `inputs` of tasks. The same content always gets the same ID.
+         */
+        post: operations["uploadTaskInput"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/tasks/{task_id}/files": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List a task's output files
+         * @description Return what the last attempt of a finished task left in its output directory.
+         */
+        get: operations["listTaskFiles"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/tasks/{task_id}/download": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Download a task's output files
+         * @description Return all outputs as a tar archive, or one file. Either is an attachment, whatever its content.
+         */
+        get: operations["downloadTaskFiles"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/v1/adoptions": {
         parameters: {
             query?: never;
@@ -6688,6 +6748,7 @@ export interface components {
          *     `ServedPort`). `network_size` is the peak number of concurrent instances of the app, including this one.
          *     `secret_versions` holds the version of each secret by name, so that a rotation changes the hash. `singleton` is
          *     set only for a platform that replaces instances by itself, which must then never run two at the same time.
+         *     With `task_files`, the instance has the directories of `TaskFiles`, which are staged before it is deployed.
          *     `workload` tells how to interpret `image` and `command`; only tasks are anything but containers. Every port of
          *     a task is published, and the provider allocates the host ports that are not set.
          */
@@ -6828,6 +6889,11 @@ export interface components {
              * @enum {string}
              */
             workload: "container" | "process" | "vm";
+            /**
+             * Task Files
+             * @default false
+             */
+            task_files: boolean;
             /**
              * @default {
              *       "cloud_init": ""
@@ -8681,6 +8747,19 @@ export interface components {
             difference: string;
         };
         /**
+         * ResolvedInput
+         * @description The file set that is staged at the path `name`.
+         */
+        ResolvedInput: {
+            /**
+             * Name
+             * @default
+             */
+            name: string;
+            /** File Set */
+            file_set: string;
+        };
+        /**
          * ResourceAmount
          * @description An amount in cores, GiB or devices. `used` includes workloads that IARNet does not manage.
          */
@@ -9573,6 +9652,7 @@ export interface components {
          *     Attributes:
          *         spec: As submitted, with the node's defaults filled in, and without `depends_on`.
          *         dependencies: The IDs of the tasks that must succeed first.
+         *         inputs: The stored files that `spec.inputs` stands for.
          *         index: Its position in an array, from 0.
          *         fingerprint: A hash of the submission, which detects a reused idempotency key.
          *         message: Why it waits, or what currently hinders it.
@@ -9591,6 +9671,11 @@ export interface components {
              * @default []
              */
             dependencies: string[];
+            /**
+             * Inputs
+             * @default []
+             */
+            inputs: components["schemas"]["ResolvedInput"][];
             /**
              * Index
              * @default 0
@@ -9661,6 +9746,7 @@ export interface components {
             /** Exit Code */
             exit_code: number | null;
             error: components["schemas"]["TaskError"] | null;
+            outputs: components["schemas"]["TaskOutputs"] | null;
             /**
              * Is Retained
              * @default false
@@ -9691,6 +9777,60 @@ export interface components {
              * @default
              */
             hint: string;
+        };
+        /**
+         * TaskFile
+         * @description A file or directory. `path` is relative, and empty only for the upload of a single file.
+         */
+        TaskFile: {
+            /** Path */
+            path: string;
+            /**
+             * Type
+             * @default file
+             * @enum {string}
+             */
+            type: "file" | "directory";
+            /**
+             * Size Bytes
+             * @default 0
+             */
+            size_bytes: number;
+            /**
+             * Is Executable
+             * @default false
+             */
+            is_executable: boolean;
+        };
+        /**
+         * TaskFileList
+         * @description The files and directories that a task has written, sorted by path.
+         */
+        TaskFileList: {
+            /** Files */
+            files: components["schemas"]["TaskFile"][];
+        };
+        /**
+         * TaskInput
+         * @description A file or directory in a task's input directory.
+         *
+         *     Attributes:
+         *         name: Its path there. If it is empty, the content of a directory goes into the input directory itself.
+         *         upload: The ID of an upload.
+         *         task: A task whose outputs are the input: a name in the same submission, or an ID. It becomes a dependency.
+         *             Each element of an array gets a subdirectory that is named after its index.
+         */
+        TaskInput: {
+            /**
+             * Name
+             * @default
+             * @example data.csv
+             */
+            name: string;
+            /** Upload */
+            upload: string | null;
+            /** Task */
+            task: string | null;
         };
         /**
          * TaskList
@@ -9731,6 +9871,35 @@ export interface components {
             stream: "stdout" | "stderr";
             /** Text */
             text: string;
+        };
+        /**
+         * TaskOutputs
+         * @description The result of collecting an attempt's output directory. With `error`, nothing was kept.
+         *
+         *     `skipped` names the first of the entries that were left out: symbolic links, devices, pipes and unprintable names.
+         */
+        TaskOutputs: {
+            /**
+             * File Count
+             * @default 0
+             */
+            file_count: number;
+            /**
+             * Size Bytes
+             * @default 0
+             */
+            size_bytes: number;
+            /**
+             * Skipped Count
+             * @default 0
+             */
+            skipped_count: number;
+            /**
+             * Skipped
+             * @default []
+             */
+            skipped: string[];
+            error: components["schemas"]["TaskError"] | null;
         };
         /**
          * TaskPage
@@ -9801,6 +9970,8 @@ export interface components {
          *         cleanup: Remove the instance when the task ends, rather than with the task. Null selects `tasks.cleanup`.
          *         count: Makes an array of this many tasks, each with its own `IARNET_TASK_INDEX`.
          *         depends_on: Tasks that must succeed first: names in the same submission, or IDs.
+         *         inputs: What the task finds in the directory `IARNET_INPUT_DIR`.
+         *         outputs: Keep the files that the task leaves in the directory `IARNET_OUTPUT_DIR`.
          */
         TaskSpec: {
             /** Name */
@@ -9904,6 +10075,16 @@ export interface components {
              * @default []
              */
             depends_on: string[];
+            /**
+             * Inputs
+             * @default []
+             */
+            inputs: components["schemas"]["TaskInput"][];
+            /**
+             * Outputs
+             * @default false
+             */
+            outputs: boolean;
         };
         /**
          * TaskSubmission
@@ -9977,6 +10158,29 @@ export interface components {
         TaskTemplateList: {
             /** Templates */
             templates: components["schemas"]["TaskTemplate"][];
+        };
+        /**
+         * TaskUpload
+         * @description An uploaded file or directory. It is kept until `expires_at`, and for as long as a task refers to it.
+         */
+        TaskUpload: {
+            /** Id */
+            id: string;
+            /**
+             * Type
+             * @enum {string}
+             */
+            type: "file" | "directory";
+            /** Size Bytes */
+            size_bytes: number;
+            /** File Count */
+            file_count: number;
+            /**
+             * Expires At
+             * Format: date-time
+             * @example 2026-12-24T18:00:00Z
+             */
+            expires_at: string;
         };
         /**
          * Timeline
@@ -10539,6 +10743,8 @@ export interface components {
          *         cleanup: Remove the instance when the task ends, rather than with the task. Null selects `tasks.cleanup`.
          *         count: Makes an array of this many tasks, each with its own `IARNET_TASK_INDEX`.
          *         depends_on: Tasks that must succeed first: names in the same submission, or IDs.
+         *         inputs: What the task finds in the directory `IARNET_INPUT_DIR`.
+         *         outputs: Keep the files that the task leaves in the directory `IARNET_OUTPUT_DIR`.
          */
         TaskSpecInput: {
             /** Name */
@@ -10642,6 +10848,16 @@ export interface components {
              * @default []
              */
             depends_on?: string[];
+            /**
+             * Inputs
+             * @default []
+             */
+            inputs?: components["schemas"]["TaskInputInput"][];
+            /**
+             * Outputs
+             * @default false
+             */
+            outputs?: boolean;
         };
         /**
          * VmOptions
@@ -10732,6 +10948,28 @@ export interface components {
              * @default false
              */
             spread?: boolean;
+        };
+        /**
+         * TaskInput
+         * @description A file or directory in a task's input directory.
+         *
+         *     Attributes:
+         *         name: Its path there. If it is empty, the content of a directory goes into the input directory itself.
+         *         upload: The ID of an upload.
+         *         task: A task whose outputs are the input: a name in the same submission, or an ID. It becomes a dependency.
+         *             Each element of an array gets a subdirectory that is named after its index.
+         */
+        TaskInputInput: {
+            /**
+             * Name
+             * @default
+             * @example data.csv
+             */
+            name?: string;
+            /** Upload */
+            upload?: string | null;
+            /** Task */
+            task?: string | null;
         };
         /**
          * CodecPayloads
@@ -15171,6 +15409,106 @@ export interface operations {
                 content: {
                     "application/json": components["schemas"]["TaskLog"];
                     "text/event-stream": unknown;
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    uploadTaskInput: {
+        parameters: {
+            query?: {
+                /** @description A directory is sent as an uncompressed tar archive. */
+                type?: "file" | "directory";
+                /** @description Make a single file executable. */
+                executable?: boolean;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: {
+            content: {
+                "application/octet-stream": string;
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            201: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["TaskUpload"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    listTaskFiles: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                task_id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["TaskFileList"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    downloadTaskFiles: {
+        parameters: {
+            query?: {
+                /** @description Only this file, and no archive. */
+                path?: string;
+            };
+            header?: never;
+            path: {
+                task_id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description The file or the archive. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/octet-stream": string;
                 };
             };
             default: {

@@ -1,0 +1,108 @@
+"""The input and output files of tasks (decision 0144)."""
+
+import re
+from typing import Annotated, Literal, NamedTuple, Self
+
+from pydantic import AfterValidator, Field, StringConstraints, model_validator
+
+from iarnet.models.base import ComponentName, StrictBoolean, Timestamp, Value
+from iarnet.models.resources import MIB
+
+INPUT_DIR_VARIABLE = "IARNET_INPUT_DIR"
+OUTPUT_DIR_VARIABLE = "IARNET_OUTPUT_DIR"
+MAX_PATH_BYTES = 1024
+
+_MAX_NAME_BYTES = 255
+# Control characters, the separator of Windows, and the surrogates that stand for bytes that are not UTF-8.
+_UNSAFE_CHARACTER = re.compile(r"[\x00-\x1f\x7f-\x9f\\\ud800-\udfff]")
+
+UploadId = Annotated[str, StringConstraints(pattern=r"^[0-9a-f]{64}$")]
+FileType = Literal["file", "directory"]
+
+
+def is_safe_path(path: str) -> bool:
+    """Return whether a path is relative, normalized, printable and short enough for any file system."""
+    if _UNSAFE_CHARACTER.search(path) or len(path.encode()) > MAX_PATH_BYTES:
+        return False
+    return all(name not in ("", ".", "..") and len(name.encode()) <= _MAX_NAME_BYTES for name in path.split("/"))
+
+
+def _require_safe_path(path: str) -> str:
+    if path and not is_safe_path(path):
+        raise ValueError("must be a relative path such as data/input.csv, without '..' or control characters")
+    return path
+
+
+class FileLimits(NamedTuple):
+    """The most that the inputs of one task may hold, and likewise its outputs. Directories count as files."""
+
+    max_bytes: int = 100 * MIB
+    max_files: int = 10_000
+
+
+class TaskInput(Value):
+    """A file or directory in a task's input directory.
+
+    Attributes:
+        name: Its path there. If it is empty, the content of a directory goes into the input directory itself.
+        upload: The ID of an upload.
+        task: A task whose outputs are the input: a name in the same submission, or an ID. It becomes a dependency.
+            Each element of an array gets a subdirectory that is named after its index.
+    """
+
+    name: Annotated[str, AfterValidator(_require_safe_path)] = Field(default="", examples=["data.csv"])
+    upload: UploadId | None = None
+    task: ComponentName | None = None
+
+    @model_validator(mode="after")
+    def _require_one_source(self) -> Self:
+        if (self.upload is None) == (self.task is None):
+            raise ValueError("an input needs either upload or task")
+        return self
+
+
+class ResolvedInput(Value):
+    """The file set that is staged at the path `name`."""
+
+    name: str = ""
+    file_set: str
+
+
+class TaskFile(Value):
+    """A file or directory. `path` is relative, and empty only for the upload of a single file."""
+
+    path: str
+    type: FileType = "file"
+    size_bytes: int = 0
+    is_executable: StrictBoolean = False
+
+
+class FileSet(Value):
+    """An upload, or the outputs of a task. Its content is that of its files, joined in their order.
+
+    `digest` is the SHA-256 of the list of files and the content. It is also the ID of an upload.
+    """
+
+    id: str
+    digest: str
+    files: tuple[TaskFile, ...]
+
+    @property
+    def size_bytes(self) -> int:
+        """The size of its content."""
+        return sum(file.size_bytes for file in self.files)
+
+
+class TaskUpload(Value):
+    """An uploaded file or directory. It is kept until `expires_at`, and for as long as a task refers to it."""
+
+    id: UploadId
+    type: FileType
+    size_bytes: int
+    file_count: int
+    expires_at: Timestamp
+
+
+def build_outputs_id(task_id: str) -> str:
+    """Return the ID of the file set that holds a task's outputs."""
+    return f"outputs.{task_id}"

@@ -1,0 +1,27 @@
+"""Measurement of what a container has written. Blocking."""
+
+from typing import Any
+
+import docker
+
+from iarnet.docker_engine.raw_requests import send_engine_request
+from iarnet.errors import ProviderError
+
+
+def measure_container(client: docker.APIClient, container: dict[str, Any]) -> int:
+    """Return the bytes in the writable layer and the volumes of the container with this `docker inspect` data.
+
+    The engine can only measure all of its volumes at once, so that is requested only if the container has one.
+
+    Raises:
+        ProviderError: The engine could not determine a size.
+    """
+    path = f"/containers/{container['Id']}/json"
+    sizes = [send_engine_request(client, "GET", path, params={"size": "true"}).json().get("SizeRw") or 0]
+    if names := {mount["Name"] for mount in container["Mounts"] or () if mount["Type"] == "volume"}:
+        volumes = send_engine_request(client, "GET", "/system/df", params={"type": "volume"}).json()["Volumes"]
+        sizes += [volume["UsageData"]["Size"] for volume in volumes or () if volume["Name"] in names]
+    if min(sizes) < 0:
+        message, where = "The engine could not measure the container's files.", container["Name"].lstrip("/")
+        raise ProviderError(message, where=where, hint="See the log of the Docker engine.")
+    return int(sum(sizes))
