@@ -38,11 +38,13 @@ from api.routes import (
     events,
     exec,
     health,
+    host,
     leases,
     logs,
     metrics,
     network,
     node,
+    node_log,
     overrides,
     peers,
     providers,
@@ -60,6 +62,7 @@ from api.routes import (
     workflow_replay,
 )
 from api.routes.compat import application, deploy, nodes, resource, resource_form, status
+from api.routes.compat import host as compat_host
 from api.runs.status import WorkflowRunMonitor
 from api.streaming.change_feed import ChangeFeed
 
@@ -90,7 +93,7 @@ TAGS = [
     {"name": "network", "description": "Membership, join tokens, revocation and access lists"},
     {"name": "peers", "description": "Other nodes, their health and the topology"},
     {"name": "leases", "description": "Applications that other members run on this node"},
-    {"name": "node", "description": "Node identity, health and metrics"},
+    {"name": "node", "description": "Node identity, health, metrics and log; its host's hardware and usage"},
     {"name": "compat", "description": "Unversioned compatibility API"},
 ]
 
@@ -128,6 +131,7 @@ ROUTERS = (
     resource_form.router,
     change_notices.router,
     *(usage.router, status.router),
+    *(host.router, compat_host.router, node_log.router),
     peers.router,
     task_templates.router,
     leases.router,

@@ -18,8 +18,10 @@ from iarnet.models.analysis import Analysis
 from iarnet.models.provider import ProviderHealth, ProviderInspection, ProviderRegistration
 from iarnet.models.source import GitSource, RemoteRefs
 from iarnet.models.workflow_io import ReplayReport
+from iarnet.monitoring.host_monitor import HostMonitor
 from iarnet.monitoring.published_ports import PublishedPortChecker
 from iarnet.network.base import NetworkControl
+from iarnet.observability.log_buffer import LogBuffer
 from iarnet.providers.base import Providers
 from iarnet.registries.client import RegistryClient
 from iarnet.secrets.base import SecretStore
@@ -54,6 +56,8 @@ class ApiContext:
         authority: Returns the internal CA's certificate as PEM.
         temporal_ui: Base URL of the Temporal web UI, or empty.
         allowed_hosts: Accepted `Host` names besides loopback, including the listen host.
+        host: Measures the machine that this process runs on.
+        log: The newest entries of this process's log.
         volume_sizes: Bytes by application, volume key and provider; None if the provider did not report them.
     """
 
@@ -88,5 +92,9 @@ class ApiContext:
     temporal_ui: str = ""
     task_queue: str = "iarnet"
     allowed_hosts: tuple[str, ...] = ()
+    region: str = "default"
+    datacenter: str = "dc1"
+    host: HostMonitor = field(default_factory=HostMonitor)
+    log: LogBuffer = field(default_factory=LogBuffer)
     port_checker: PublishedPortChecker = field(default_factory=PublishedPortChecker)
     volume_sizes: MeasurementCache[tuple[str, str, str], int | None] = field(default_factory=MeasurementCache)

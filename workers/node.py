@@ -47,6 +47,7 @@ from iarnet.gateway.composite import CompositeGateway
 from iarnet.gateway.mesh import GatewayMesh
 from iarnet.gateway.refresh_loop import run_gateway_refresh_loop
 from iarnet.models.resources import ProviderLimits, Resources
+from iarnet.monitoring.host_monitor import HostMonitor
 from iarnet.monitoring.provider_monitor import ProviderMonitor
 from iarnet.monitoring.registry import ProviderMonitorRegistry
 from iarnet.monitoring.usage_recorder import run_traffic_recorder
@@ -54,6 +55,7 @@ from iarnet.network.base import PeerMethods
 from iarnet.network.calls import NodePeerCalls
 from iarnet.network.loopback import LoopbackCalls
 from iarnet.observability import logging
+from iarnet.observability.log_buffer import LogBuffer
 from iarnet.planning.publish_policy import PublishPolicy
 from iarnet.providers.base import LOCAL_CLUSTER_ID, Provider
 from iarnet.providers.docker.factory import DockerOptions, default_docker_sockets
@@ -143,6 +145,7 @@ class NodeAdapters:
     peer_providers: PeerProviderSupervisor
     control: NodeControl
     clusters: NodeClusters
+    log: LogBuffer
 
 
 def main(loaded: LoadedSettings, environ: Mapping[str, str], role: ProcessRole = "node") -> None:
@@ -197,6 +200,8 @@ async def run_node(
             services = _create_api_context(settings, adapters, supervisor, tasks, connected, token, network)
             url = await stack.enter_async_context(run_api_server(settings, services))
             stack.enter_context(publish_address(settings.address_file, url))
+            host_history = services.host.run(adapters.store, settings.node_name, utc_now)
+            await stack.enter_async_context(run_in_background(host_history, "host history"))
         # Health watches are recovered last: there are many, and they are rarely busy.
         stack.callback(asyncio.create_task(recovery.recover_slowly(watches)).cancel)
         log.info("ready", role=role, url=url, temporal_ui=connected.ui, node=settings.node_name)
@@ -362,7 +367,8 @@ async def _create_adapters(stack: AsyncExitStack, settings: Settings, environmen
     secrets = EncryptedSecretStore.open(store.secrets, settings.secrets.key_file)
     await secrets.check()
     token = data_directory.read_or_create_token(settings.token_file)
-    logging.configure_logging(settings.logging, secrets.redact, token)
+    log_buffer = LogBuffer()
+    logging.configure_logging(settings.logging, secrets.redact, token, log_buffer)
     peer_calls, peer_methods = NodePeerCalls(), PeerMethods()
     provider_calls = LoopbackCalls(peer_calls, peer_methods)
     sources = analysis.create_source_store(
@@ -460,6 +466,7 @@ async def _create_adapters(stack: AsyncExitStack, settings: Settings, environmen
         peer_providers,
         control,
         clusters,
+        log_buffer,
     )
 
 
@@ -691,4 +698,8 @@ def _create_api_context(
         authority=adapters.issuers.get_ca_certificate,
         temporal_ui=connected.ui,
         allowed_hosts=(*settings.allowed_hosts, settings.api_address.host),
+        region=settings.agent.region,
+        datacenter=settings.agent.datacenter,
+        host=HostMonitor(settings.resources, settings.data_dir),
+        log=adapters.log,
     )

@@ -13,9 +13,15 @@ router = APIRouter(prefix="/api/v1/node", tags=["node"], responses=error_respons
 
 
 class NodeIdentity(Value):
-    """Node identity. `owner` is the `iarnet.owner` label of its resources; `temporal_ui` may be empty."""
+    """Node identity. `owner` is the `iarnet.owner` label of its resources; `temporal_ui` may be empty.
 
+    `id` is derived from the node's key, and is empty in a process that serves only the API.
+    """
+
+    id: str
     node: str
+    region: str
+    datacenter: str
     owner: str
     version: str
     namespace: str
@@ -28,7 +34,10 @@ class NodeIdentity(Value):
 async def get_node(context: ContextDep) -> NodeIdentity:
     """Return the node's identity, version and current time."""
     return NodeIdentity(
+        id=context.membership.node_id if context.membership else "",
         node=context.node,
+        region=context.region,
+        datacenter=context.datacenter,
         owner=context.owner,
         version=version("iarnet"),
         namespace=context.namespace,

@@ -173,11 +173,14 @@ async def test_provider(provider_id: PlainText, context: ContextDep) -> Provider
     operation_id="listWorkloads",
     summary="List what runs where",
     responses=error_responses(),
-    dependencies=[require("app.read", "app")],
+    dependencies=[require("app.read", "app"), require("task.read", "task")],
 )
 async def list_workloads(context: ContextDep, provider: PlainText | None = None) -> WorkloadList:
-    """Return the number of instances of each component on each provider, or on one `provider`."""
-    return WorkloadList(workloads=await resources.list_workloads(context, provider))
+    """Return the instances of each component and the active tasks on each provider, or on one `provider`."""
+    return WorkloadList(
+        workloads=await resources.list_workloads(context, provider),
+        tasks=await resources.list_task_reservations(context, provider),
+    )
 
 
 @router.get(

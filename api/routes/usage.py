@@ -1,4 +1,4 @@
-"""Routes that report the current and past usage of applications and providers."""
+"""Routes that report the current and past usage of applications, tasks and providers."""
 
 from typing import Annotated
 
@@ -13,11 +13,13 @@ from api.views.usage import (
     AppUsage,
     AppUsageList,
     ProviderUsage,
+    TaskUsageList,
     UsageGrouping,
     UsageHistory,
     build_app_usage,
     build_history,
     build_provider_usage,
+    build_task_usage,
     iterate_app_usage,
     list_step_starts,
     load_current_usage,
@@ -28,7 +30,7 @@ from iarnet.models.usage import UsageRange
 
 router = APIRouter(prefix="/api/v1", tags=["usage"])
 
-_RangeQuery = Annotated[UsageRange, Query(alias="range", description="How far back to look.")]
+RangeQuery = Annotated[UsageRange, Query(alias="range", description="How far back to look.")]
 
 
 @router.get(
@@ -41,6 +43,20 @@ _RangeQuery = Annotated[UsageRange, Query(alias="range", description="How far ba
 async def list_app_usage(context: ContextDep) -> AppUsageList:
     """Return the current usage of every application."""
     return AppUsageList(apps=[usage async for _, _, usage in iterate_app_usage(context.store, context.clock())])
+
+
+@router.get(
+    "/usage/tasks",
+    operation_id="listTaskUsage",
+    summary="List the usage of running tasks",
+    responses=error_responses(),
+    dependencies=[require("task.read", "task")],
+)
+async def list_task_usage(context: ContextDep) -> TaskUsageList:
+    """Return the reservation and the current usage of every running task."""
+    store, now = context.store, context.clock()
+    tasks = await store.tasks.list_tasks(("running",))
+    return TaskUsageList(tasks=build_task_usage(tasks, await load_current_usage(store, now), now))
 
 
 @router.get(
@@ -67,7 +83,7 @@ async def get_app_usage(app: AppName, context: ContextDep) -> AppUsage:
     dependencies=[require("app.read", "app")],
 )
 async def get_app_usage_history(
-    app: AppName, context: ContextDep, span: _RangeQuery = "1h", by: UsageGrouping = "component"
+    app: AppName, context: ContextDep, span: RangeQuery = "1h", by: UsageGrouping = "component"
 ) -> UsageHistory:
     """Return a series for each component or replica. Requests are known only per component."""
     await context.store.apps.get(app)
@@ -96,7 +112,7 @@ async def get_provider_usage(provider_id: PlainText, context: ContextDep) -> Pro
     dependencies=[require("provider.read", "provider")],
 )
 async def get_provider_usage_history(
-    provider_id: PlainText, context: ContextDep, span: _RangeQuery = "1h"
+    provider_id: PlainText, context: ContextDep, span: RangeQuery = "1h"
 ) -> UsageHistory:
     """Return the series `applications` and, if the provider can measure it, `machine`."""
     await get_provider(provider_id, context)

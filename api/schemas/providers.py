@@ -6,7 +6,9 @@ from pydantic import Field, StringConstraints
 
 from api.schemas.requests import PlainText
 from iarnet.models.base import Timestamp, Value
+from iarnet.models.host import HostInfo
 from iarnet.models.provider import ProviderOrigin, ProviderType
+from iarnet.models.task import TaskResources, TaskState
 
 CheckName = Literal["settings", "connection", "prerequisites", "version", "permissions", "capacity"]
 ResourceStatus = Literal["connected", "disconnected", "error"]
@@ -121,8 +123,8 @@ class ComputeResource(Value):
     credentials: list[str]
 
 
-class ComputeResourceList(Value):
-    """All providers, sorted by ID."""
+class ComputeResourceList(HostInfo):
+    """The hardware of the node's host, and in `resources` all providers, sorted by ID."""
 
     resources: list[ComputeResource]
 
@@ -137,7 +139,18 @@ class Workload(Value):
     running: int
 
 
+class TaskReservation(Value):
+    """A task that is starting or running, and the capacity that it holds on its provider."""
+
+    provider_id: str = Field(examples=["local-docker"])
+    task_id: str
+    name: str | None
+    state: TaskState
+    resources: TaskResources
+
+
 class WorkloadList(Value):
-    """List of workloads, sorted by provider, application and component."""
+    """The components of applications, sorted by provider, application and name, and the tasks, newest first."""
 
     workloads: list[Workload]
+    tasks: list[TaskReservation]

@@ -4,10 +4,11 @@ from collections import Counter
 from datetime import datetime
 
 from api.context import ApiContext
-from api.schemas.providers import ComputeResource, ResourceAmount, ResourceStatus, Workload
+from api.schemas.providers import ComputeResource, ResourceAmount, ResourceStatus, TaskReservation, Workload
 from iarnet.errors import NotFound
 from iarnet.models.provider import ProviderHealth, ProviderRegistration, ProviderState
 from iarnet.models.resources import GIB, Capacity, ResourceKind, Resources
+from iarnet.models.task import ACTIVE_STATES
 from iarnet.planning.node_selection import is_provider_stale
 from iarnet.providers.registry import registered_provider_info
 
@@ -79,6 +80,21 @@ async def list_workloads(context: ApiContext, provider_id: str | None) -> list[W
     return [
         Workload(provider_id=key[0], app=key[1], component=key[2], instances=count, running=running[key])
         for key, count in sorted(totals.items())
+    ]
+
+
+async def list_task_reservations(context: ApiContext, provider_id: str | None) -> list[TaskReservation]:
+    """Return the tasks that hold capacity on one provider, or on all."""
+    return [
+        TaskReservation(
+            provider_id=attempt.provider_id,
+            task_id=task.id,
+            name=task.spec.name,
+            state=task.state,
+            resources=task.spec.resources,
+        )
+        for task in await context.store.tasks.list_tasks(ACTIVE_STATES)
+        if (attempt := task.active_attempt) and provider_id in (None, attempt.provider_id)
     ]
 
 

@@ -10,8 +10,11 @@ from pydantic import Field
 
 from iarnet.models.app import App
 from iarnet.models.base import Timestamp, Value
+from iarnet.models.host import HOST_METRICS
 from iarnet.models.instance import InstanceRecord, InstanceState
+from iarnet.models.task import Task, TaskResources
 from iarnet.models.usage import METRICS, RANGES, Usage, UsagePoint, UsageRange, UsageReport, sum_metrics, sum_usage
+from iarnet.models.workload import WorkloadType
 from iarnet.store.base import Store
 
 UsageGrouping = Literal["component", "replica"]
@@ -61,6 +64,24 @@ class AppUsageList(Value):
     apps: list[AppUsage]
 
 
+class TaskUsage(Value):
+    """The current usage of a running task, and the `resources` that it has reserved."""
+
+    id: str
+    name: str | None
+    type: WorkloadType
+    provider_id: str
+    uptime_s: float
+    resources: TaskResources
+    usage: Usage
+
+
+class TaskUsageList(Value):
+    """The current usage of the running tasks, newest first."""
+
+    tasks: list[TaskUsage]
+
+
 class ProviderUsage(Value):
     """The current usage of a provider. `measured_at` is null if there is no recent measurement.
 
@@ -99,6 +120,21 @@ class UsageHistory(Value):
     step_s: int
     times: list[int]
     series: list[UsageSeries]
+
+
+class HostUsageHistory(Value):
+    """The host's mean usage in consecutive steps of `step_s` seconds. `times` are their starts, in Unix time.
+
+    Each metric has one value for each time, with null for a gap. Memory and disk are the bytes in use.
+    """
+
+    step_s: int
+    times: list[int]
+    cpu_percent: list[float | None]
+    memory_bytes: list[float | None]
+    disk_bytes: list[float | None]
+    received_bytes_per_s: list[float | None]
+    sent_bytes_per_s: list[float | None]
 
 
 @dataclass(frozen=True)
@@ -158,6 +194,23 @@ def build_app_usage(app: str, records: Iterable[InstanceRecord], current: Curren
     )
 
 
+def build_task_usage(tasks: Iterable[Task], current: CurrentUsage, now: datetime) -> list[TaskUsage]:
+    """Build the current usage of the tasks that have started. It is unknown until their provider's next report."""
+    return [
+        TaskUsage(
+            id=task.id,
+            name=task.spec.name,
+            type=task.spec.type,
+            provider_id=attempt.provider_id,
+            uptime_s=max(0.0, (now - attempt.started_at).total_seconds()),
+            resources=task.spec.resources,
+            usage=current.instances.get((attempt.instance, attempt.provider_id), Usage()),
+        )
+        for task in tasks
+        if (attempt := task.active_attempt) and attempt.started_at
+    ]
+
+
 def build_provider_usage(provider_id: str, reports: Iterable[UsageReport], now: datetime) -> ProviderUsage:
     """Build a provider's current usage from the latest reports of all sources."""
     for report in reports:
@@ -189,6 +242,13 @@ def build_history(points: Iterable[UsagePoint], starts: range, by: UsageGrouping
         for name, replica in sorted(groups, key=lambda key: (key[0], key[1] is not None, key[1] or 0))
     ]
     return UsageHistory(step_s=starts.step, times=list(starts), series=series)
+
+
+def build_host_history(points: Iterable[UsagePoint], starts: range) -> HostUsageHistory:
+    """Arrange the points of a host on a time axis."""
+    steps = {point.start_s: point.values for point in points}
+    metrics = {metric: [_round(steps.get(start, {}).get(metric)) for start in starts] for metric in HOST_METRICS}
+    return HostUsageHistory(step_s=starts.step, times=list(starts), **metrics)
 
 
 def _build_instance_usage(record: InstanceRecord, current: CurrentUsage, now: datetime) -> InstanceUsage:

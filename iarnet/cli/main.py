@@ -25,6 +25,7 @@ from iarnet.cli.commands import (
     env,
     events,
     exec,
+    host,
     leases,
     logs,
     network,
@@ -39,6 +40,7 @@ from iarnet.cli.commands import (
     task_templates,
     tasks,
     temporal,
+    top,
     traffic,
     usage,
     volumes,
@@ -57,12 +59,13 @@ HELP_SECTIONS = {
     "Deploy": ("deploy", "import", "branches", "analyze", "plan", "export", "retry", "rollback", "cancel", "code"),
     "Manage applications": ("start", "stop", "restart", "scale", "exec", "delete", "env", "secrets", "volumes"),
     "Tasks": ("run", "tasks"),
-    "Inspect": ("apps", "status", "usage", "logs", "events", "why", "replay"),
+    "Inspect": ("apps", "status", "usage", "top", "logs", "events", "why", "replay"),
     "Traffic": ("domains", "routes", "endpoints", "ca"),
     "Node and providers": (
         "up",
         "api",
         "worker",
+        "node",
         "providers",
         "registries",
         "network",
@@ -202,6 +205,7 @@ def _build_app() -> typer.Typer:
         "delete": changes.delete_app,
         "status": apps.show_status,
         "usage": usage.show_usage,
+        "top": top.show_top,
         "logs": logs.show_logs,
         "events": events.show_events,
         "why": apps.explain_placement,
@@ -312,6 +316,10 @@ def _build_app() -> typer.Typer:
     tools = typer.Typer(help="Use Temporal's own tools with this node.", no_args_is_help=True, rich_markup_mode=None)
     tools.command("setup", cls=PlainHelpCommand, epilog=_EPILOG)(temporal.set_up_temporal)
     root.add_typer(tools, name="temporal")
+    this_node = typer.Typer(help="Show the node's host and its own log.", no_args_is_help=True, rich_markup_mode=None)
+    this_node.command("info", cls=PlainHelpCommand, epilog=_EPILOG)(host.show_node_info)
+    this_node.command("logs", cls=PlainHelpCommand, epilog=_EPILOG)(host.show_node_logs)
+    root.add_typer(this_node, name="node")
     members = typer.Typer(
         help="Create, join and manage a network of nodes.", no_args_is_help=True, rich_markup_mode=None
     )

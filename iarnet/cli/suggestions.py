@@ -5,7 +5,7 @@ _SYNONYMS = (
     ("status", "ps get describe info inspect show open url"),
     ("status APP --revisions", "releases revisions history"),
     ("status APP --deployments", "deployments history"),
-    ("usage", "top stats metrics"),
+    ("usage", "stats metrics"),
     ("deploy URL", "launch create apply push install"),
     ("env set APP NAME=VALUE", "set variables"),
     ("exec APP COMPONENT COMMAND", "shell ssh sh bash attach"),

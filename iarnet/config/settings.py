@@ -19,6 +19,7 @@ from pydantic.fields import FieldInfo
 from iarnet.config.agent import NODE_NAME_PATTERN, AgentSettings
 from iarnet.config.discovery import DiscoverySettings
 from iarnet.config.gossip import GossipSettings
+from iarnet.config.host import HostMonitorSettings
 from iarnet.config.kubernetes import KubernetesSettings
 from iarnet.config.network import NetworkSettings
 from iarnet.config.sections import (
@@ -99,6 +100,7 @@ class Settings(Value):
         description="API token, generated on first start with mode 0600; API processes must share it",
     )
     agent: AgentSettings = AgentSettings()
+    resources: HostMonitorSettings = HostMonitorSettings()
     resource_limits: ResourceLimits = ResourceLimits()
     system_reserve: SystemReservedResources = SystemReservedResources()
     logging: LoggingSettings = LoggingSettings()

@@ -25,6 +25,7 @@ Action = Literal[
     "network.read",
     "node.impersonate",
     "node.read",
+    "node.read_logs",
     "payload.decode",
     "payload.encode",
     "peer.manage",
@@ -56,6 +57,8 @@ administrators.
 `network.invite` creates join tokens, and an admin token hands out the key of the network's CA.
 
 `node.impersonate` registers a provider that acts as the node itself, with the service account of its pod.
+
+`node.read_logs` shows the node's own log, which mentions every application and task. It is meant for administrators.
 
 `payload.encode` authenticates any workflow input, so it includes every action that a workflow performs.
 """

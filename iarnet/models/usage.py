@@ -82,7 +82,7 @@ class UsageReport(Value):
     Attributes:
         source: The provider's ID or the node's name.
         machine: The usage of all workloads on the provider, if it can tell.
-        applications: The usage of all of this node's instances on the provider.
+        applications: The usage of all of this node's instances on the provider, including those of tasks.
     """
 
     kind: Literal["provider", "gateway"]
@@ -103,7 +103,7 @@ class UsagePoint(NamedTuple):
     """The mean usage in the step that begins at `start_s` (Unix time).
 
     For an application, `series` is a component; `replica` is None for the component's traffic. For a provider, it is
-    `machine` or `applications`.
+    `machine` or `applications`. For a host, it is the node's name.
     """
 
     start_s: int

@@ -9,8 +9,10 @@ from iarnet.errors import GatewayError, StoreUnavailable
 from iarnet.gateway.base import Gateway
 from iarnet.models.provider import ProviderInfo, UsageSample
 from iarnet.models.resources import Capacity
+from iarnet.models.task import ACTIVE_STATES
 from iarnet.models.traffic import ServiceTraffic
 from iarnet.models.usage import MAX_AMOUNT, InstanceReading, TrafficReading, Usage, UsageReport, sum_usage
+from iarnet.models.workload import TASK_APP
 from iarnet.store.base import Clock, Store
 
 _FIRST_INTERVAL_S = 1.0
@@ -44,16 +46,26 @@ class ProviderUsageRecorder:
         over_s = _measure_interval(self._measured_at, now, interval_s)
         by_name = {sample.instance: sample for sample in samples}
         rows = await self._store.instances.list(provider_id=info.id)
+        # The instance of a task has no record of its own.
+        tasks = {
+            attempt.instance: (TASK_APP, task.id, attempt.number)
+            for task in await self._store.tasks.list_tasks(ACTIVE_STATES)
+            if (attempt := task.active_attempt) and attempt.provider_id == info.id
+        }
+        known = {row.name: (row.app, row.component, row.replica) for row in rows} | tasks
         readings = tuple(
             InstanceReading(
-                **row.model_dump(include={"name", "app", "component", "replica"}),
-                usage=_to_usage(by_name[row.name], self._previous.get(row.name), over_s),
+                name=name,
+                app=app,
+                component=component,
+                replica=replica,
+                usage=_to_usage(by_name[name], self._previous.get(name), over_s),
             )
-            for row in rows
-            if row.name in by_name
+            for name, (app, component, replica) in known.items()
+            if name in by_name
         )
         self._measured_at, self._previous = now, by_name
-        is_idle = not any(row.state == "running" for row in rows) and not readings
+        is_idle = not any(row.state == "running" for row in rows) and not tasks and not readings
         await self._store.usage.record(
             UsageReport(
                 kind="provider",

@@ -16,6 +16,7 @@ import structlog
 from structlog.typing import EventDict, Processor, WrappedLogger
 
 from iarnet.config.sections import LoggingSettings, LogRotationSettings
+from iarnet.observability.log_buffer import LogBuffer
 
 RedactSecrets = Callable[[str], str]
 
@@ -26,21 +27,25 @@ _VERBOSE_LIBRARIES = ("alembic", "httpx", "httpcore", "docker", "urllib3", "git"
 _QUERY_TOKEN = re.compile(r"([?&](?:access_)?token=)[^&\s\"']+", re.IGNORECASE)
 
 
-def configure_logging(settings: LoggingSettings, redact: RedactSecrets | None = None, token: str = "") -> None:
-    """Send structlog and standard library logs to the configured output. Calling it again reconfigures them.
+def configure_logging(
+    settings: LoggingSettings, redact: RedactSecrets | None = None, token: str = "", buffer: LogBuffer | None = None
+) -> None:
+    """Send structlog and standard library logs to the configured output and to `buffer`. A later call replaces both.
 
     `redact` is applied to every string. The API `token` and tokens in query strings are masked. The level `debug`
     applies only to IARNet's loggers, because libraries log headers, payloads and SQL parameters at that level. Run
     uvicorn with `log_config=None`, or it reinstalls its own handlers.
     """
     handler = _create_handler(settings)
-    handler.setFormatter(_create_formatter(settings, handler, _Sanitizer(redact, token)))
+    sanitizer = _Sanitizer(redact, token)
+    handler.setFormatter(_create_formatter(sanitizer, _create_renderer(settings, handler)))
     root = logging.getLogger()
     for old in [h for h in root.handlers if getattr(h, "installed_by_iarnet", False)]:
         root.removeHandler(old)
         old.close()
-    handler.installed_by_iarnet = True  # type: ignore[attr-defined]
-    root.addHandler(handler)
+    for new in (handler, *([_BufferHandler(buffer, sanitizer)] if buffer else [])):
+        new.installed_by_iarnet = True  # type: ignore[attr-defined]
+        root.addHandler(new)
     root.setLevel(logging.INFO if settings.level == "debug" else settings.level.upper())
     for name in _OWN_LOGGERS:
         logging.getLogger(name).setLevel(logging.DEBUG if settings.level == "debug" else logging.NOTSET)
@@ -126,14 +131,15 @@ def _create_handler(settings: LoggingSettings) -> logging.Handler:
     return RotatingLogFileHandler(Path(settings.output).expanduser(), settings.rotation)
 
 
-def _create_formatter(settings: LoggingSettings, handler: logging.Handler, sanitizer: Processor) -> logging.Formatter:
+def _create_renderer(settings: LoggingSettings, handler: logging.Handler) -> Processor:
     stream = getattr(handler, "stream", None)
     colors = bool(stream and stream.isatty())
-    renderer: Processor = (
-        structlog.processors.JSONRenderer(ensure_ascii=False)
-        if settings.format == "json"
-        else structlog.dev.ConsoleRenderer(colors=colors, timestamp_key="time")
-    )
+    if settings.format == "json":
+        return structlog.processors.JSONRenderer(ensure_ascii=False)
+    return structlog.dev.ConsoleRenderer(colors=colors, timestamp_key="time")
+
+
+def _create_formatter(sanitizer: Processor, renderer: Processor) -> logging.Formatter:
     return structlog.stdlib.ProcessorFormatter(
         foreign_pre_chain=[
             *_shared_processors(),
@@ -157,6 +163,25 @@ def _shared_processors() -> list[Processor]:
         structlog.processors.StackInfoRenderer(),
         structlog.processors.TimeStamper(fmt="iso", utc=True, key="time"),
     ]
+
+
+class _BufferHandler(logging.Handler):
+    """Handler that appends sanitized events to a buffer. A file handler formats each record twice, so it cannot."""
+
+    def __init__(self, buffer: LogBuffer, sanitizer: Processor) -> None:
+        super().__init__()
+        self._buffer = buffer
+        self.setFormatter(_create_formatter(sanitizer, self._append))
+
+    def emit(self, record: logging.LogRecord) -> None:
+        try:
+            self.format(record)
+        except Exception:
+            self.handleError(record)
+
+    def _append(self, _logger: WrappedLogger, _method: str, event: EventDict) -> str:
+        self._buffer.append(event)
+        return ""
 
 
 class _Sanitizer:

@@ -18,6 +18,7 @@ from iarnet.models.change_notice import ChangeBatch
 from iarnet.models.control import AppState, ControlEntry
 from iarnet.models.deployment import Deployment, DeploymentFailure, DeploymentProgress, DeploymentStatus
 from iarnet.models.domains import AcmeChallenge, Certificate, Domain
+from iarnet.models.host import HostUsage
 from iarnet.models.instance import Instance, InstanceRecord, InstanceSpec
 from iarnet.models.lease import HostPort, Lease
 from iarnet.models.network import Peer
@@ -336,6 +337,14 @@ class UsageRepository(Protocol):
 
     async def list_provider_history(self, provider_id: str, step_s: int, since_s: int) -> list[UsagePoint]:
         """Return a provider's points from the Unix time `since_s`, oldest first."""
+        ...
+
+    async def record_host(self, node: str, usage: HostUsage) -> None:
+        """Add a measurement of a node's host to the steps that it overlaps, and delete what has expired."""
+        ...
+
+    async def list_host_history(self, node: str, step_s: int, since_s: int) -> list[UsagePoint]:
+        """Return the points of a node's host from the Unix time `since_s`, oldest first."""
         ...
 
 

@@ -25,6 +25,7 @@ from iarnet.models.app_traffic import AppMesh, BorrowedTraffic
 from iarnet.models.control import ControlEntry
 from iarnet.models.deployment import DeploymentFailure, DeploymentProgress
 from iarnet.models.domains import AcmeChallenge, Certificate, Domain
+from iarnet.models.host import HOST_METRICS
 from iarnet.models.instance import Instance, InstanceSpec
 from iarnet.models.network import AdvertisedProvider, Peer
 from iarnet.models.peer_feed import PeerChange
@@ -59,7 +60,9 @@ def _host_key() -> Column[str]:
     return Column("host", Text, ForeignKey("domains.host", ondelete="CASCADE"), primary_key=True)
 
 
-def _usage_history(name: str, subject: Column[str], *series: Column[Any]) -> Table:
+def _usage_history(
+    name: str, subject: Column[str], *series: Column[Any], metrics: tuple[str, ...] = METRICS
+) -> Table:
     """Return a table with a row for each step of each series; a metric's mean is its sum divided by its weight."""
     return Table(
         name,
@@ -68,7 +71,7 @@ def _usage_history(name: str, subject: Column[str], *series: Column[Any]) -> Tab
         Column("step_s", Integer, primary_key=True, autoincrement=False),
         Column("start_s", BigInteger, primary_key=True, autoincrement=False),
         *series,
-        *(Column(f"{metric}_{part}", Double, nullable=False) for metric in METRICS for part in ("sum", "weight")),
+        *(Column(f"{metric}_{part}", Double, nullable=False) for metric in metrics for part in ("sum", "weight")),
         Index(f"ix_{name}_step_s_start_s", "step_s", "start_s"),
     )
 
@@ -201,6 +204,8 @@ app_usage = _usage_history(
 provider_usage = _usage_history(
     "provider_usage", Column("provider_id", Text, primary_key=True), Column("series", Text, primary_key=True)
 )
+
+host_usage = _usage_history("host_usage", Column("node", Text, primary_key=True), metrics=HOST_METRICS)
 
 # No foreign key: volumes outlive their app unless its data is deleted.
 volumes = Table(

@@ -2,6 +2,7 @@
 
 from typing import Literal
 
+from iarnet.config.host import HostMonitorSettings
 from iarnet.config.settings import Settings, get_config_value, list_config_keys
 from iarnet.errors import InvalidConfig
 
@@ -25,7 +26,7 @@ def apply_process_role(settings: Settings, role: ProcessRole) -> Settings:
 
     Raises:
         InvalidConfig: The role is `api` or `worker`, but Temporal or the database is not shared, or a setting of
-            the network of nodes is set.
+            the network of nodes is set. A worker also refuses `resources`.
     """
     if role == "node":
         return settings
@@ -33,6 +34,7 @@ def apply_process_role(settings: Settings, role: ProcessRole) -> Settings:
     _require(settings.shares_store, role, "database_url", "the shared database (postgresql://…)")
     _reject_network_settings(settings, role)
     if role == "worker":
+        _reject_host_monitor_settings(settings)
         return settings
     return settings.model_copy(
         update={
@@ -54,6 +56,15 @@ def _reject_network_settings(settings: Settings, role: ProcessRole) -> None:
                 where=key,
                 hint="Remove the setting, or run a complete node with `iarnet up`.",
             )
+
+
+def _reject_host_monitor_settings(settings: Settings) -> None:
+    if settings.resources != HostMonitorSettings():
+        raise InvalidConfig(
+            "`resources` has no effect in `iarnet worker`, which has no API to report its host.",
+            where="resources",
+            hint="Remove the section, or run a complete node with `iarnet up`.",
+        )
 
 
 def _require(condition: bool, role: ProcessRole, key: str, hint: str) -> None:

@@ -22,11 +22,11 @@ _DOCKER_CREDENTIALS = {"ssh": "ssh_key", "tcp": "client_key"}
     operation_id="listResources",
     summary="List resources",
     responses=error_responses(),
-    dependencies=[require("provider.read", "provider")],
+    dependencies=[require("provider.read", "provider"), require("node.read", "node")],
 )
 async def list_resources(context: ContextDep) -> ComputeResourceList:
-    """Return all providers with their status, capacity and description."""
-    return ComputeResourceList(resources=await views.list_resources(context))
+    """Return the host's hardware and network interfaces, and all providers with their status and capacity."""
+    return ComputeResourceList(**dict(await context.host.describe()), resources=await views.list_resources(context))
 
 
 @router.post(

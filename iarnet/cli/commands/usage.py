@@ -68,7 +68,7 @@ def _print_apps(session: CliSession) -> None:
             each["app"],
             str(sum(instance["state"] == "running" for instance in each["instances"])),
             *_format_resources(each["total"]),
-            _format(each["total"], "requests_per_s"),
+            format_metric(each["total"], "requests_per_s"),
         )
         for each in found["apps"]
     ]
@@ -103,14 +103,16 @@ def _print_history(session: CliSession, found: dict[str, Any], span: str) -> Non
 
 
 def _format_resources(usage: dict[str, Any]) -> list[str]:
-    return [_format(usage, metric) for metric, (label, _) in _METRICS.items() if label in _RESOURCE_COLUMNS]
+    return [format_metric(usage, metric) for metric, (label, _) in _METRICS.items() if label in _RESOURCE_COLUMNS]
 
 
-def _format(usage: dict[str, Any], metric: str) -> str:
+def format_metric(usage: dict[str, Any], metric: str) -> str:
+    """Format one metric of a usage, or return a dash if it was not measured."""
     return _NOT_MEASURED if usage[metric] is None else _METRICS[metric][1](usage[metric])
 
 
-def _format_bytes(amount: float) -> str:
+def format_bytes(amount: float) -> str:
+    """Format bytes in the largest binary unit, with one decimal."""
     for power, unit in ((4, "TiB"), (3, "GiB"), (2, "MiB"), (1, "KiB")):
         if amount >= 1024**power:
             return f"{amount / 1024**power:.1f} {unit}"
@@ -119,9 +121,9 @@ def _format_bytes(amount: float) -> str:
 
 _METRICS: dict[str, tuple[str, Callable[[float], str]]] = {
     "cpu_millis": ("cpu", lambda millis: f"{millis:.0f}m"),
-    "memory_bytes": ("memory", _format_bytes),
-    "received_bytes_per_s": ("received", lambda rate: f"{_format_bytes(rate)}/s"),
-    "sent_bytes_per_s": ("sent", lambda rate: f"{_format_bytes(rate)}/s"),
+    "memory_bytes": ("memory", format_bytes),
+    "received_bytes_per_s": ("received", lambda rate: f"{format_bytes(rate)}/s"),
+    "sent_bytes_per_s": ("sent", lambda rate: f"{format_bytes(rate)}/s"),
     "requests_per_s": ("requests", lambda rate: f"{rate:.2f}/s"),
     "error_share": ("errors", lambda share: f"{share:.1%}"),
     "mean_s": ("mean latency", lambda seconds: f"{seconds * 1000:.1f} ms"),

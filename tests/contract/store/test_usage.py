@@ -4,6 +4,7 @@ from datetime import timedelta
 import pytest
 
 from iarnet.models.app import AppEvent
+from iarnet.models.host import CpuUsage, HostUsage
 from iarnet.models.usage import MAX_AMOUNT, RETENTION_S, InstanceReading, TrafficReading, Usage, UsageReport
 from tests.contract.store.builders import GIT, NAME, instance, spec
 
@@ -125,3 +126,19 @@ async def test_latest_events_are_limited_per_existing_app(store, clock):
         await store.events.add(AppEvent(time=clock.now, app=app, kind="note", message=str(number)))
     latest = await store.events.list_latest(2)
     assert {app: [e.message for e in events] for app, events in latest.items()} == {"blog": ["0"], "shop": ["2", "3"]}
+
+
+async def test_host_history_is_per_node_weighted_and_expires(store, clock):
+    async def measure_host(node, over_s, percent):
+        clock.advance(over_s)
+        cpu = CpuUsage(percent=percent, cores=2, load_average=())
+        await store.usage.record_host(node, HostUsage(measured_at=clock.now, over_s=over_s, cpu=cpu))
+
+    await measure_host("here", 10, 30)
+    await measure_host("here", 5, 60)
+    await measure_host("there", 15, 90)
+    assert [point.values for point in await store.usage.list_host_history("here", 15, 0)] == [{"cpu_percent": 40}]
+    clock.advance(2 * RETENTION_S[15])
+    await measure_host("there", 15, 90)
+    assert await store.usage.list_host_history("here", 15, 0) == []
+    assert len(await store.usage.list_host_history("here", 300, 0)) == 1

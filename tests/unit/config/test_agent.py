@@ -1,18 +1,35 @@
-"""The `agent` section."""
+"""The `agent` section, and the documented configuration that it is part of."""
 
 import pytest
 
 from iarnet.config.settings import load_settings
 from iarnet.errors import InvalidConfig
+from workers.process.roles import apply_process_role
 
 DOCUMENTED = """
 agent:
   address: "0.0.0.0"
   port: 8080
-  node_id: ""
-  node_name: ""
+  node_id: ""      # generated
+  node_name: ""     # the host name
   region: "default"
   datacenter: "dc1"
+
+discovery:
+  enabled: false   # a single node
+  servers: []
+
+resources:
+  cpu: true
+  memory: true
+  disk: true
+  network: true
+  interval: "10s"
+
+tasks:
+  max_concurrent: 10
+  timeout: "5m"
+  cleanup: true
 """
 
 
@@ -25,6 +42,19 @@ def test_documented_section_sets_the_listen_address(tmp_path):
     loaded = load(tmp_path, DOCUMENTED, IARNET_NODE_NAME="alpha")
     assert (str(loaded.settings.api_address), loaded.settings.node_name) == ("0.0.0.0:8080", "alpha")
     assert str(loaded.origins["listen_addr"]) == f"{tmp_path / 'config.yaml'}:4"
+
+
+def test_documented_configuration_sets_the_durations(tmp_path):
+    settings = load(tmp_path, DOCUMENTED).settings
+    assert (settings.resources.interval_s, settings.tasks.timeout_s, settings.discovery.enabled) == (10, 300, False)
+
+
+def test_worker_refuses_the_resources_section(tmp_path):
+    shared = {"IARNET_TEMPORAL__ADDRESS": "temporal:7233", "IARNET_DATABASE_URL": "postgresql://db/iarnet"}
+    settings = load(tmp_path, "resources: {disk: false}", **shared).settings
+    assert not apply_process_role(settings, "api").resources.disk
+    with pytest.raises(InvalidConfig, match="`resources` has no effect"):
+        apply_process_role(settings, "worker")
 
 
 @pytest.mark.parametrize(
