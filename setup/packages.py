@@ -27,6 +27,8 @@ FOR_TESTS = {
     **FOR_KUBERNETES,
     "sshd": "openssh-server",
     "initdb": "postgresql-15",
+    "bwrap": "bubblewrap",
+    "busybox": "busybox-static",
     "chromium": "chromium",
     "/usr/share/fonts/opentype/noto/NotoSansCJK-Regular.ttc": "fonts-noto-cjk",
 }

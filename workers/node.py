@@ -8,7 +8,7 @@ import os
 import signal
 from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager, AsyncExitStack, asynccontextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
@@ -91,6 +91,7 @@ from workers.wiring.builds import create_builder_pool, register_build_methods
 from workers.wiring.certificate_issuers import CertificateIssuers
 from workers.wiring.control import NodeControl
 from workers.wiring.gateways import NodeGateways, create_peer_gateway, open_node_gateways
+from workers.wiring.host_providers import list_host_candidates
 from workers.wiring.kubernetes import NodeClusters
 from workers.wiring.local_cluster import ApiProviders, LocalCluster
 from workers.wiring.peer_providers import PeerProviderSupervisor
@@ -150,7 +151,7 @@ class NodeAdapters:
 
 def main(loaded: LoadedSettings, environ: Mapping[str, str], role: ProcessRole = "node") -> None:
     """Run `iarnet up`, `iarnet api` or `iarnet worker` until SIGTERM or SIGINT."""
-    environment = node_mode.inspect_environment(loaded.settings, environ)
+    environment = replace(node_mode.inspect_environment(loaded.settings, environ), config_files=loaded.config_files)
     settings = roles.apply_process_role(node_mode.resolve_node_mode(loaded.settings, environment), role)
     fault_injection.enable_fault_injection(environ.get("IARNET_FAULTS", ""))
     with data_directory.lock_data_directory(settings.data_dir):
@@ -197,6 +198,7 @@ async def run_node(
         url = ""
         if role != "worker":
             network = await _start_grpc_services(stack, settings, role, adapters, token)
+            await supervisor.wait_for_host_providers()
             services = _create_api_context(settings, adapters, supervisor, tasks, connected, token, network)
             url = await stack.enter_async_context(run_api_server(settings, services))
             stack.enter_context(publish_address(settings.address_file, url))
@@ -389,6 +391,7 @@ async def _create_adapters(stack: AsyncExitStack, settings: Settings, environmen
             credentials=RegistryCredentials(secrets).find,
             region=settings.agent.region,
             local_labels=settings.docker.labels,
+            machine=node_mode.get_machine_id(settings),
         ),
     )
     stack.push_async_callback(providers.aclose)
@@ -504,6 +507,7 @@ def _create_provider_supervisor(
         can_own_providers=can_own_providers,
         clock=utc_now,
         local_cluster=LocalCluster(adapters.clusters, fallback_urls) if settings.mode == "k8s" else None,
+        host_candidates=list_host_candidates(settings, adapters.owner, adapters.secrets, environment.config_files),
     )
 
 

@@ -136,7 +136,7 @@ async def load_app_snapshot(store: Store, providers: Providers, owner: str, name
 
 
 async def _load_provider_states(store: Store) -> dict[str, ProviderState]:
-    return {state.info.id: state for state in await store.providers.list_states()}
+    return {state.info.id: state for state in await store.providers.list_states() if state.info.runs_containers}
 
 
 async def _load_former_providers(store: Store, deployments: Sequence[Deployment]) -> frozenset[str]:

@@ -19,6 +19,7 @@ from iarnet.models.provider import (
     ProviderState,
 )
 from iarnet.models.resources import Resources
+from iarnet.placement.capacity import select_distinct_machines
 from iarnet.providers.capabilities import check_provider_access
 
 router = APIRouter(prefix="/api/v1", tags=["providers"])
@@ -191,8 +192,8 @@ async def list_workloads(context: ContextDep, provider: PlainText | None = None)
     dependencies=[require("provider.read", "provider")],
 )
 async def get_capacity(context: ContextDep) -> CapacityView:
-    """Return the total, used, available and reserved capacity of all active providers."""
-    states = [s for s in await context.store.providers.list_states() if s.status == "active"]
+    """Return the total, used, available and reserved capacity of all active providers, each machine once."""
+    states = select_distinct_machines(await context.store.providers.list_states())
     return CapacityView(
         total=sum((s.capacity.total for s in states), Resources()),
         used=sum((s.capacity.used for s in states), Resources()),

@@ -16,6 +16,7 @@ from iarnet.models.app import AppStatus
 from iarnet.models.base import STRICT_NUMBER, Value
 from iarnet.models.provider import ProviderState
 from iarnet.models.resources import GIB, MIB, Resources
+from iarnet.placement.capacity import select_distinct_machines
 
 CompatStatus = Literal["idle", "running", "stopped", "error", "deploying"]
 _APP_STATUSES: dict[AppStatus, CompatStatus] = {
@@ -229,7 +230,7 @@ class CompatLogList(Value):
 
 def to_compat_capacity(states: list[ProviderState]) -> CompatCapacity:
     """Sum the capacity of all active providers."""
-    total = sum((s.capacity.total for s in states if s.status == "active"), Resources())
+    total = sum((s.capacity.total for s in select_distinct_machines(states)), Resources())
     return CompatCapacity(
         cpu=total.cpu_millis / 1000,
         memory=round(total.memory_bytes / GIB, 3),

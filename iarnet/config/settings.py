@@ -182,6 +182,11 @@ class LoadedSettings:
     settings: Settings
     origins: dict[str, ConfigOrigin]
 
+    @property
+    def config_files(self) -> tuple[Path, ...]:
+        """The files from which any setting was read."""
+        return tuple({Path(origin.name).absolute() for origin in self.origins.values() if origin.source == "file"})
+
 
 def load_settings(
     config_file: Path | None, environ: Mapping[str, str], flags: Mapping[str, Any], *, cwd: Path | None = None

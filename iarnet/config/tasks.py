@@ -2,11 +2,31 @@
 
 from pydantic import Field
 
+from iarnet.config.sections import FilePath
 from iarnet.models.base import Value
 from iarnet.models.quantity import Seconds, SizeBytes
 from iarnet.models.resources import GIB, MIB
 from iarnet.models.task import MAX_TIMEOUT_S
 from iarnet.models.task_files import FileLimits
+
+
+class ProcessTaskSettings(Value):
+    """The provider that runs tasks as processes on this machine."""
+
+    enabled: bool = Field(default=True, description="run process tasks on this machine, if it can isolate them")
+    network: bool = Field(
+        default=True, description="let a process use this machine's network, including its loopback interface"
+    )
+    max_processes: int = Field(default=512, ge=8, le=2**20, description="processes and threads that a task may have")
+    read_only_paths: tuple[FilePath, ...] = Field(
+        default=(), description="paths that a sandbox shows in addition to the system directories"
+    )
+    work_dir: FilePath | None = Field(
+        default=None,
+        description="directory for the files of processes; by default /var/lib/iarnet-tasks for root, "
+        "and otherwise in the data directory",
+    )
+    bubblewrap: str = Field(default="bwrap", description="name or path of the program that creates sandboxes")
 
 
 class TaskSettings(Value):
@@ -57,6 +77,7 @@ class TaskSettings(Value):
         alias="retention",
         description="time after which a finished task is removed with its log and files",
     )
+    process: ProcessTaskSettings = ProcessTaskSettings()
 
     @property
     def file_limits(self) -> FileLimits:

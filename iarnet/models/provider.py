@@ -84,6 +84,7 @@ class ProviderInfo(Value):
 
     Attributes:
         home: The node that is connected to it; its activities run on that node's task queue.
+        machine: Names the host of a provider that shares it with others. Their capacity exists only once.
         node_id: For a peer's provider, the ID of that peer. Empty otherwise.
         remote_id: For a peer's provider, its ID on that peer. Empty otherwise.
         region: The region of the node that owns it, if one is configured.
@@ -97,6 +98,7 @@ class ProviderInfo(Value):
     host: str = "localhost"
     port: int = 0
     home: str = ""
+    machine: str = ""
     node_id: str = ""
     remote_id: str = ""
     region: str = ""
@@ -104,6 +106,16 @@ class ProviderInfo(Value):
     architecture: str = "amd64"
     labels: dict[str, str] = {}
     capabilities: ProviderCapabilities = ProviderCapabilities()
+
+    @property
+    def ledger_key(self) -> str:
+        """Equal for the providers whose reservations count against each other. A peer keeps its own ledger."""
+        return f"machine/{self.machine}" if self.machine and not self.node_id else self.id
+
+    @property
+    def runs_containers(self) -> bool:
+        """Whether applications can run on it."""
+        return "container" in self.capabilities.workloads
 
     @property
     def is_remote_engine(self) -> bool:
@@ -207,8 +219,9 @@ class ProviderState(Value):
     """The last observed state of a provider, which is the input to placement.
 
     `capacity` is the share that applications may use, after `limits` and the system reserve. `reserved` is the sum of
-    its leases. `managed_usage` is the measured usage of the instances that IARNet manages. With `is_advertised`, the
-    state comes from gossip: the provider is a peer's, this node has nothing on it, and nothing monitors it.
+    the leases, and `managed_usage` the measured usage of the instances that IARNet manages, on all providers with its
+    `ledger_key`. With `is_advertised`, the state comes from gossip: the provider is a peer's, this node has nothing
+    on it, and nothing monitors it.
     """
 
     info: ProviderInfo

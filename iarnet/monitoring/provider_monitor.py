@@ -45,6 +45,10 @@ class ProviderMonitor:
     share available to applications. `measure_borrowed` returns what other members' instances use on a provider; like
     this node's own, they count by their leases. `is_adopted` tells whether an application's instances with this
     node's own label are watched through another provider.
+
+    Attributes:
+        own_usage: What the managed instances of this provider used at the last measurement.
+        sum_machine_usage: Returns `own_usage` of the other providers on its machine, which is not foreign either.
     """
 
     def __init__(
@@ -60,6 +64,8 @@ class ProviderMonitor:
         is_adopted: Callable[[str], bool] = lambda app: False,
     ) -> None:
         self.provider = provider
+        self.own_usage = Resources()
+        self.sum_machine_usage: Callable[[], Resources] = Resources
         self._store = store
         self._owner = owner
         self._clock = clock
@@ -275,13 +281,12 @@ class ProviderMonitor:
         """Measure total and managed usage together; their difference is the usage of other workloads."""
         measured = await self.provider.capacity()
         usage = await self.provider.usage(self._owner)
-        self._managed_usage = Resources(
-            cpu_millis=sum(u.cpu_millis for u in usage), memory_bytes=sum(u.memory_bytes for u in usage)
-        )
+        own = Resources(cpu_millis=sum(u.cpu_millis for u in usage), memory_bytes=sum(u.memory_bytes for u in usage))
         if not usage and measured.requested is not None:  # a cluster without metrics
-            self._managed_usage = measured.requested
+            own = measured.requested
         if self._measure_borrowed:
-            self._managed_usage += await self._measure_borrowed(self.provider.info.id)
+            own += await self._measure_borrowed(self.provider.info.id)
+        self.own_usage, self._managed_usage = own, own + self.sum_machine_usage()
         self._capacity = limit_capacity(measured, self._managed_usage, self._limits, self._system_reserve)
         self._measure_at = time.monotonic() + _MEASURE_INTERVAL_PER_INSTANCE_S * len(usage)
         await self._usage_recorder.record(self.provider.info, measured, usage, interval_s=self._measure_interval_s)

@@ -8,7 +8,8 @@ import structlog
 
 from iarnet.errors import IarnetError
 from iarnet.models.activity_io import ProviderEventBatch
-from iarnet.models.provider import ProviderEventKind, ProviderHealth
+from iarnet.models.provider import ProviderEventKind, ProviderHealth, ProviderInfo
+from iarnet.models.resources import Resources
 from iarnet.monitoring.provider_monitor import ProviderMonitor
 from iarnet.providers.base import Provider
 
@@ -27,6 +28,7 @@ class ProviderMonitorRegistry:
     async def add(self, provider: Provider) -> None:
         """Store the provider's initial state for placement, and start monitoring it."""
         monitor = self._create_monitor(provider)
+        monitor.sum_machine_usage = lambda: self._sum_machine_usage(provider.info)
         async with self._added:
             self._monitors[provider.info.id] = monitor
             self._added.notify_all()
@@ -74,3 +76,7 @@ class ProviderMonitorRegistry:
             async for batch in self._monitors[provider_id].follow(cursor):
                 cursor = batch.cursor
                 yield batch
+
+    def _sum_machine_usage(self, info: ProviderInfo) -> Resources:
+        others = (monitor for id, monitor in self._monitors.items() if id != info.id)
+        return sum((m.own_usage for m in others if m.provider.info.ledger_key == info.ledger_key), Resources())

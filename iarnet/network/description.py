@@ -17,7 +17,7 @@ from iarnet.models.network import MAX_ADVERTISED_PROVIDERS, AdvertisedProvider, 
 from iarnet.models.peer_workloads import describe_shared_capabilities
 from iarnet.models.provider import ProviderState
 from iarnet.models.resources import Resources
-from iarnet.placement.capacity import free_resources
+from iarnet.placement.capacity import free_resources, select_distinct_machines
 from iarnet.store.base import Store
 
 _STEPS = 10
@@ -58,6 +58,8 @@ async def describe_node(
     known = await store.providers.list_states()
     states = [state for state in known if state.info.home == settings.node_name and state.info.origin != "discovered"]
     allocations = sum([len(await store.ledger.list_leases(state.info.id)) for state in states])
+    own = select_distinct_machines([state for state in states if state.info.origin == "internal"])
+    offered = [state for state in states if state.info.runs_containers]
     memory, cores = psutil.virtual_memory(), psutil.cpu_count() or 1
     last = previous.load if previous else None
     cpu_percent = quantize(psutil.getloadavg()[0] / cores * 100, 100, round(last.cpu * 100) if last else None)
@@ -74,8 +76,8 @@ async def describe_node(
         resources=Resources(
             cpu_millis=cores * 1000,
             memory_bytes=memory.total,
-            storage_bytes=sum(s.capacity.total.storage_bytes for s in states if s.info.origin == "internal"),
-            gpu_millis=sum(s.capacity.total.gpu_millis for s in states if s.info.origin == "internal"),
+            storage_bytes=sum(s.capacity.total.storage_bytes for s in own),
+            gpu_millis=sum(s.capacity.total.gpu_millis for s in own),
         ),
         load=NodeLoad(
             cpu=cpu_percent / 100,
@@ -84,7 +86,7 @@ async def describe_node(
             ),
             active_allocations=allocations,
         ),
-        providers=_advertise_providers(states, address, previous, settings) if allow_remote_access else (),
+        providers=_advertise_providers(offered, address, previous, settings) if allow_remote_access else (),
     )
 
 

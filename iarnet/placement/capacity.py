@@ -34,6 +34,12 @@ def limit_capacity(
     )
 
 
+def select_distinct_machines(states: Sequence[ProviderState]) -> list[ProviderState]:
+    """Return the active providers whose capacities add up: one of each machine, preferably its container engine."""
+    active = sorted((state for state in states if state.status == "active"), key=lambda s: s.info.runs_containers)
+    return list({(s.info.node_id, s.info.machine) if s.info.machine else s.info.id: s for s in active}.values())
+
+
 def allocatable_resources(state: ProviderState) -> Resources:
     """Return the most that the leases on a provider may add up to. CPU is binding only if it has a limit."""
     allocatable = state.capacity.total.minus(state.capacity.used.minus(state.managed_usage))

@@ -27,6 +27,7 @@ def choose_controlling_node(
     4. The node whose provider has the most available memory.
     5. `node`, which then reports that no provider is available.
     """
+    states = [state for state in states if state.info.runs_containers]
     usable = [s for s in states if s.status == "active" and s.info.home and not is_provider_stale(s, now)]
     current_homes = {s.info.home for s in states if s.info.id in runs_on and s.info.home}
     if homes := sorted(current_homes or {s.info.home for s in usable if s.info.id in ran_on}):

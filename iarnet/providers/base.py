@@ -32,6 +32,9 @@ from iarnet.models.traffic import AppNetwork
 LOCAL_PROVIDER_ID = "local-docker"
 """ID of the Docker provider on the node's own machine."""
 
+LOCAL_PROCESS_ID = "local-process"
+"""ID of the provider of processes on the node's own machine."""
+
 LOCAL_CLUSTER_ID = "local-kubernetes"
 """ID of the Kubernetes provider for the node's own cluster."""
 

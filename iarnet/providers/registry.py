@@ -30,6 +30,7 @@ class ProviderRegistry:
         self.connect_discovered: Callable[[str], None] = lambda provider_id: None
         self._node = node
         self._local_id = docker.local_id
+        self._machine = docker.machine
         self._docker = DockerProviderFactory(owner, secrets, docker)
         self._factories: dict[ProviderType, ProviderFactory] = {"docker": self._docker, "vm": self._docker}
         self._providers: dict[str, Provider] = {}
@@ -66,7 +67,8 @@ class ProviderRegistry:
         if local.id in self._providers:
             return self._providers[local.id]
         for url in urls:
-            provider = self._docker.create_local(local, url)
+            machine = self._machine if url.startswith("unix://") else ""
+            provider = self._docker.create_local(local.model_copy(update={"machine": machine}), url)
             if (await provider.check_health()).reachable:
                 self._providers[local.id] = provider
                 return provider

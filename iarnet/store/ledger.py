@@ -27,7 +27,8 @@ _ID_IN = _lease.id.in_(bindparam("ids"))
 _LEASES = select(tables.leases).where(_UNEXPIRED).order_by(_lease.id)
 _HELD = select(tables.leases).where(_UNEXPIRED, _ID_IN)
 _RESERVED = select(_lease.provider_id, *_SUMS).where(_UNEXPIRED).group_by(_lease.provider_id)
-_SUM_OF_OTHERS = select(*_SUMS).where(not_(_ID_IN))
+_SUM_OF_OTHERS = select(*_SUMS).where(not_(_ID_IN), _lease.provider_id.in_(bindparam("providers")))
+_STATES = select(tables.provider_states.c.state)
 _ACTIVATE = update(tables.leases).where(_lease.id == bindparam("lease_id")).values(state="active", expires_at=None)
 _RELEASE = delete(tables.leases).where(_ID_IN)
 _EXPIRE = delete(tables.leases).where(_lease.provider_id.in_(bindparam("providers")), not_(_UNEXPIRED))
@@ -140,15 +141,17 @@ def reserve_leases(
 ) -> None:
     """Write leases, by ID, in the caller's serializable transaction. See `ResourceLedger.reserve`."""
     provider_ids = sorted({lease.provider_id for lease in requested.values()})
-    connection.execute(_EXPIRE, {"providers": provider_ids, "now": now})
+    keys = {state.info.id: state.info.ledger_key for state in connection.execute(_STATES).scalars()}
+    # The providers of one machine draw on the same capacity.
+    pools = {id: {id, *(other for other, key in keys.items() if key == keys.get(id))} for id in provider_ids}
+    connection.execute(_EXPIRE, {"providers": sorted(set().union(*pools.values())), "now": now})
     held = {row.id: _row_to_lease(row) for row in connection.execute(_HELD, {"ids": requested, "now": now})}
     _require_same_app(requested, held)
-    for provider_id in provider_ids:
-        others = _row_to_resources(
-            select_rows(connection, _SUM_OF_OTHERS, {"ids": requested}, provider_id=provider_id).one()
-        )
-        new = [lease for lease in requested.values() if lease.provider_id == provider_id]
-        old = [lease for lease in held.values() if lease.provider_id == provider_id]
+    for provider_id, pool in pools.items():
+        sums = connection.execute(_SUM_OF_OTHERS, {"ids": requested, "providers": sorted(pool)})
+        others = _row_to_resources(sums.one())
+        new = [lease for lease in requested.values() if lease.provider_id in pool]
+        old = [lease for lease in held.values() if lease.provider_id in pool]
         enforced = Resources.model_fields if provider_id in cpu_limited else _INCOMPRESSIBLE_RESOURCES
         _require_capacity(provider_id, others, old=old, new=new, limit=limits[provider_id], enforced=enforced)
     release_leases(connection, requested)

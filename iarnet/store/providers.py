@@ -1,5 +1,6 @@
 """SQL storage of provider registrations and last observed states."""
 
+from collections import defaultdict
 from datetime import datetime
 from typing import Any
 
@@ -105,10 +106,10 @@ class SqlProviderRepository:
         now = self._clock()
 
         def work(connection: Connection) -> list[ProviderState]:
-            reserved = sum_leases(connection, now)
-            return [
-                state.model_copy(update={"reserved": reserved.get(state.info.id, Resources())})
-                for state in select_rows(connection, _STATES).scalars()
-            ]
+            leased, states = sum_leases(connection, now), [*select_rows(connection, _STATES).scalars()]
+            reserved: defaultdict[str, Resources] = defaultdict(Resources)
+            for info in (state.info for state in states if state.info.id in leased):
+                reserved[info.ledger_key] += leased[info.id]
+            return [state.model_copy(update={"reserved": reserved[state.info.ledger_key]}) for state in states]
 
         return await self._database.read(work)

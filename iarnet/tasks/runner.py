@@ -50,7 +50,7 @@ _TICK_S = 0.5
 _REATTACH_DELAY_S = 0.05
 _INSPECTION_INTERVAL_S = 10.0
 _DISK_INTERVAL_S = 2.0
-_STARTED_STATES = ("running", "exited")
+_STARTED_STATES = ("running", "exited", "lost")
 
 _Verdict = tuple[TaskOutcome, TaskError]
 

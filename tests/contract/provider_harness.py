@@ -135,7 +135,7 @@ def instance_spec(harness: ProviderHarness, component: str = "web", **changes: A
         "resources": Resources(cpu_millis=500, memory_bytes=64 * MIB),
         "aliases": (component,),
     }
-    return InstanceSpec(**(defaults | changes))
+    return InstanceSpec(**(defaults | getattr(harness, "spec_defaults", {}) | changes))
 
 
 async def eventually(condition: Callable[[], Awaitable[bool]], description: str) -> None:

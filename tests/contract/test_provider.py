@@ -32,12 +32,14 @@ from iarnet.providers.base import AppNetworks, Exec, ExecSession, HostPorts, Ima
 from iarnet.providers.capabilities import require_disk_measurement, require_task_files
 from iarnet.providers.exec_result import collect_exec_result
 from iarnet.providers.kubernetes.provider import CAPABILITIES
+from iarnet.providers.process.provider import PROCESS_CAPABILITIES
 from tests.archives import DIRECTORY, pack_files, unpack_files
 from tests.contract.core_provider import CORE_CAPABILITIES
 from tests.contract.docker_engine import engine_url
 from tests.contract.engine_access import EngineAccess, open_engine_access
 from tests.contract.kubernetes_harness import kubernetes_harness
 from tests.contract.peer_harness import peer_harness
+from tests.contract.process_harness import process_harness
 from tests.contract.provider_harness import (
     PORT,
     TIMEOUT_S,
@@ -63,6 +65,7 @@ PLATFORM_FEATURES = dict.fromkeys(("image_transfer", "volume_sizes"), True)
 """Behavior that tests can require, but that no capability declares, because no caller depends on it."""
 LIMITED_HARNESSES = {
     "core": dict(CORE_CAPABILITIES) | PLATFORM_FEATURES,
+    "process": dict(PROCESS_CAPABILITIES) | dict.fromkeys(PLATFORM_FEATURES, False),
     # The test cluster has no Metrics API, and its ports are published by Services rather than by instances.
     "kubernetes": dict(CAPABILITIES) | dict.fromkeys((*PLATFORM_FEATURES, "usage", "publish_ports"), False),
 }
@@ -114,6 +117,10 @@ async def harness(
         return
     if request.param == "core":
         yield CoreHarness("test", "shop")
+        return
+    if request.param == "process":
+        async with process_harness() as on_host:
+            yield cast(ProviderHarness, on_host)
         return
     if request.param == "kubernetes":
         async with kubernetes_harness(request.getfixturevalue("kube")) as on_cluster:
@@ -422,6 +429,7 @@ async def test_deploy_creates_missing_gateway_address(harness: ProviderHarness) 
     assert await harness.resolve_host(web.name, "clash") == network.addresses[2]
 
 
+@pytest.mark.requires("volumes")
 async def test_release_removes_network_and_only_the_named_volumes(harness: ProviderHarness) -> None:
     volumes = (Volume(name="data", path="/data"), Volume(name="cache", path="/cache"))
     has_networks = harness.provider.info.capabilities.app_networks
@@ -467,12 +475,12 @@ async def test_listing_is_by_owner_and_app(harness: ProviderHarness) -> None:
 
 
 async def test_lists_and_removes_managed_resources(harness: ProviderHarness) -> None:
-    volumes = (Volume(name="data", path="/data"),)
+    volumes = (Volume(name="data", path="/data"),) if harness.provider.info.capabilities.volumes else ()
     instance = await harness.provider.deploy(instance_spec(harness, "db", volumes=volumes, epoch=3))
     resources = {b.kind: b for b in await harness.provider.list_managed_objects(harness.owner)}
     assert {kind: (b.name, b.app, b.misnamed) for kind, b in resources.items() if kind != "network"} == {
         "instance": (instance.name, harness.app, False),
-        "volume": ("db/data", harness.app, False),
+        **({"volume": ("db/data", harness.app, False)} if volumes else {}),
     }
     found = resources["instance"].instance
     assert found is not None

@@ -2,6 +2,7 @@
 
 from collections.abc import Mapping
 from dataclasses import dataclass
+from pathlib import Path
 from typing import Literal
 
 from iarnet.config.kubernetes import KubernetesSettings
@@ -21,10 +22,12 @@ class NodeEnvironment:
         service_account: That of the node's pod, if the node runs in a cluster.
         falls_back_to_docker: Neither the mode nor `docker.host` is configured, so a Docker engine may replace a
             cluster that cannot be used.
+        config_files: The files from which its settings were read.
     """
 
     service_account: ServiceAccount | None = None
     falls_back_to_docker: bool = False
+    config_files: tuple[Path, ...] = ()
 
 
 def inspect_environment(settings: Settings, environ: Mapping[str, str]) -> NodeEnvironment:
@@ -66,6 +69,11 @@ def resolve_node_mode(settings: Settings, environment: NodeEnvironment) -> Setti
 def get_local_provider_id(settings: Settings) -> str:
     """Return the provider ID of the local Docker engine. With a shared store, it includes the node name."""
     return f"docker-{settings.node_name}"[:63] if settings.shares_store else LOCAL_PROVIDER_ID
+
+
+def get_machine_id(settings: Settings) -> str:
+    """Return `ProviderInfo.machine` of the providers on the node's own machine."""
+    return settings.node_name if settings.shares_store else "local"
 
 
 def can_own_providers(settings: Settings) -> bool:

@@ -4,7 +4,7 @@ If several nodes share a store, each provider is owned by the first node that cl
 """
 
 import asyncio
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass, field
 
@@ -39,11 +39,14 @@ from iarnet.providers.registry import ProviderRegistry, local_provider_info, reg
 from iarnet.runtime import fault_injection
 from iarnet.store.base import Clock, Store
 from workers.recovery.missing_workflows import end_provider_watch, ensure_provider_watch
+from workers.wiring.host_providers import HostProviderCandidate
 from workers.wiring.local_cluster import LocalCluster
 from workers.wiring.remote_gateways import RemoteGateways
 
 _SYNC_INTERVAL_S = 2.0
 _GATEWAY_IMAGE_TIMEOUT_S = 30.0
+_HOST_RETRY_INTERVAL_S = 30.0
+_HOST_WAIT_S = 2.0
 _NO_CAPACITY = Capacity(total=Resources(), used=Resources(), available=Resources())
 
 log = structlog.get_logger()
@@ -59,6 +62,7 @@ class ProviderSupervisor:
         shares_store: Other nodes use the same store.
         can_own_providers: If False, newly added providers are left to other nodes.
         local_cluster: The node's own cluster, in the mode `k8s`.
+        host_candidates: The providers that run tasks directly on this machine.
         _problems: The last reported error of each provider that could not be attached.
     """
 
@@ -75,6 +79,8 @@ class ProviderSupervisor:
     can_own_providers: bool
     clock: Clock
     local_cluster: LocalCluster | None = None
+    host_candidates: Sequence[HostProviderCandidate] = ()
+    _hosts_tried: asyncio.Event = field(default_factory=asyncio.Event)
     _problems: dict[str, str] = field(default_factory=dict)
     _lock: asyncio.Lock = field(default_factory=asyncio.Lock)
 
@@ -83,14 +89,24 @@ class ProviderSupervisor:
         """Attach the available providers, and keep retrying the others for the duration of the block."""
         await self._report_disabled_cluster()
         await self._sync()
-        task = asyncio.create_task(self._run_sync_loop())
+        tasks = [asyncio.create_task(self._run_sync_loop()), asyncio.create_task(self._run_host_loop())]
         try:
             yield
         finally:
-            task.cancel()
-            await asyncio.wait([task])
+            for task in tasks:
+                task.cancel()
+            await asyncio.wait(tasks)
             if self.local_cluster and self.local_cluster.shared_client:
                 await self.local_cluster.shared_client.aclose()
+
+    async def wait_for_host_providers(self) -> None:
+        """Wait briefly for the first attempt to attach them, so that the first task is not refused.
+
+        They are probed while the rest of the node starts, so this rarely has to wait.
+        """
+        if self.can_own_providers:
+            with suppress(TimeoutError):
+                await asyncio.wait_for(self._hosts_tried.wait(), _HOST_WAIT_S)
 
     async def attach_existing(self, provider: Provider) -> None:
         """Attach an existing provider object, or raise `AlreadyExists` if its ID is in use."""
@@ -157,6 +173,8 @@ class ProviderSupervisor:
             raise InvalidInput(f"{provider_id} is this node's local Docker engine.", where="id", hint=hint)
         if provider_id == LOCAL_CLUSTER_ID:
             raise InvalidInput(f"{provider_id} is reserved for a node's own cluster.", where="id", hint=hint)
+        if self._find_host_candidate(provider_id):
+            raise InvalidInput(f"{provider_id} is reserved for this node's own machine.", where="id", hint=hint)
         if await self._is_discovered(provider_id):
             raise AlreadyExists(f"{provider_id} is a peer's provider.", where="id", hint=hint)
 
@@ -169,6 +187,43 @@ class ProviderSupervisor:
                 log.warning("provider sync failed", problem=str(error))
             except Exception:
                 log.exception("provider sync failed")
+
+    async def _run_host_loop(self) -> None:
+        while self.can_own_providers:
+            missing = [each for each in self.host_candidates if not self._is_attached(each.info.id)]
+            for result in await asyncio.gather(*map(self._attach_host_provider, missing), return_exceptions=True):
+                if result:
+                    log.warning("provider sync failed", problem=str(result))
+            self._hosts_tried.set()
+            await asyncio.sleep(_HOST_RETRY_INTERVAL_S)
+
+    async def _attach_host_provider(self, candidate: HostProviderCandidate) -> None:
+        id = candidate.info.id
+        if not candidate.is_enabled:
+            await self._withdraw_host_provider(id, f"Provider {id} is disabled.", f"Set {candidate.setting} to true.")
+            return
+        try:
+            provider = await candidate.create(candidate.info)
+        except IarnetError as error:
+            if self._problems.get(id) != error.message:
+                log.info("provider unavailable", provider=id, problem=error.message, hint=error.hint)
+            await self._withdraw_host_provider(id, error.message, error.hint)
+        else:
+            await self.attach_existing(provider)
+
+    async def _withdraw_host_provider(self, provider_id: str, problem: str, hint: str) -> None:
+        """List a provider that cannot be used only while it has tasks. Most machines lack one, which is no fault."""
+        previous = await self._find_own_state(provider_id)
+        if previous and previous.info.origin == "internal":
+            if await self.store.ledger.list_leases(provider_id):
+                await self._report_error(previous.info, problem, hint)
+            else:
+                await end_provider_watch(self.client, provider_id)
+                await self.store.providers.unregister(provider_id)
+        self._problems[provider_id] = problem
+
+    def _find_host_candidate(self, provider_id: str) -> HostProviderCandidate | None:
+        return next((each for each in self.host_candidates if each.info.id == provider_id), None)
 
     async def _sync(self) -> None:
         await asyncio.gather(self._attach_local_providers(), self._restore(), self._detach_removed())
@@ -231,11 +286,10 @@ class ProviderSupervisor:
         if urls and (previous or self.docker_urls):
             where = ", ".join(urls)
             hint = "Start Docker; it is detected within seconds. Run `iarnet doctor` for details."
-            await self._report_error(
-                local_provider_info(self.node, self.local_provider_id),
-                f"No Docker engine is reachable at {where}.",
-                hint,
-            )
+            # Its leases still count against the other providers of the machine.
+            machine = {"machine": previous.machine if previous else ""}
+            info = local_provider_info(self.node, self.local_provider_id).model_copy(update=machine)
+            await self._report_error(info, f"No Docker engine is reachable at {where}.", hint)
         elif previous:
             hint = "Set docker.host, or connect an engine with `iarnet providers add`."
             await self._report_error(previous, "The local Docker engine is disabled on this node.", hint)
@@ -348,6 +402,9 @@ class ProviderSupervisor:
                 where=self.local_provider_id,
                 hint=hint,
             )
+        if candidate := self._find_host_candidate(provider_id):
+            hint = f"To disable it, start the node with {candidate.setting} set to false."
+            raise Conflict(f"{provider_id} is this node's own machine.", where=provider_id, hint=hint)
         if provider_id == LOCAL_CLUSTER_ID and self.local_cluster:
             hint = "To disable it, start the node in the mode standalone."
             raise Conflict(f"{provider_id} is this node's own cluster.", where=provider_id, hint=hint)

@@ -32,6 +32,8 @@ class DockerOptions:
     concurrency: int = 4
     local_id: str = LOCAL_PROVIDER_ID
     """Provider ID of the local engine."""
+    machine: str = ""
+    """`ProviderInfo.machine` of the local engine."""
     gateway: bool = False
     """Whether a gateway runs on this machine."""
     host_network: bool = True

@@ -1,0 +1,66 @@
+"""The providers that run tasks directly on the node's machine (decision 0142)."""
+
+import asyncio
+import platform
+from collections.abc import Awaitable, Callable, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+from iarnet.config.settings import Settings
+from iarnet.models.provider import ProviderInfo, ProviderType
+from iarnet.providers.base import LOCAL_PROCESS_ID, Provider, SecretReader
+from iarnet.providers.docker.engine_info import parse_architecture
+from workers.process import node_mode
+
+
+@dataclass(frozen=True)
+class HostProviderCandidate:
+    """A provider that the node attaches if it is enabled and usable.
+
+    Attributes:
+        setting: The configuration key that enables it.
+        create: Returns the provider for `info`, or raises an `IarnetError` that says what the machine lacks. It runs
+            in the background and is repeated, so it must import and probe off the event loop.
+    """
+
+    info: ProviderInfo
+    setting: str
+    is_enabled: bool
+    create: Callable[[ProviderInfo], Awaitable[Provider]]
+
+
+def list_host_candidates(
+    settings: Settings, owner: str, secrets: SecretReader, config_files: Sequence[Path]
+) -> list[HostProviderCandidate]:
+    """Return the node's candidates. `config_files` must be kept from tasks."""
+
+    def create_process_provider(info: ProviderInfo) -> Provider:
+        from iarnet.providers.process.isolation import detect_isolation
+        from iarnet.providers.process.options import build_process_options
+        from iarnet.providers.process.provider import ProcessProvider
+
+        options = build_process_options(settings, config_files)
+        directory = settings.data_dir / "processes"
+        return ProcessProvider(info, directory, owner, secrets, options, detect_isolation(options))
+
+    return [
+        HostProviderCandidate(
+            describe_host_provider(settings, LOCAL_PROCESS_ID, "process", "Processes on this machine"),
+            "tasks.process.enabled",
+            settings.tasks.process.enabled,
+            lambda info: asyncio.to_thread(create_process_provider, info),
+        ),
+    ]
+
+
+def describe_host_provider(settings: Settings, local_id: str, type: ProviderType, name: str) -> ProviderInfo:
+    """Return a candidate's description. With a shared store, `local-process` becomes `process-{node name}`."""
+    return ProviderInfo(
+        id=f"{local_id.removeprefix('local-')}-{settings.node_name}"[:63] if settings.shares_store else local_id,
+        name=name,
+        type=type,
+        home=settings.node_name,
+        machine=node_mode.get_machine_id(settings),
+        region=settings.agent.region,
+        architecture=parse_architecture({"Architecture": platform.machine()}),
+    )
