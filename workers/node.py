@@ -481,6 +481,8 @@ def _create_tasks(settings: Settings, adapters: NodeAdapters, client: Client) ->
         providers=adapters.providers,
         images=adapters.builder,
         secrets=adapters.secrets,
+        calls=adapters.peer_calls,
+        accounting=adapters.sharing.leases.accounting,
         owner=adapters.owner,
         clock=utc_now,
     )

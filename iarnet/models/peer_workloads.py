@@ -14,6 +14,7 @@ from iarnet.models.container import ContainerOptions
 from iarnet.models.instance import InstanceSpec
 from iarnet.models.provider import ProviderCapabilities
 from iarnet.models.resources import Resources
+from iarnet.models.workload import is_task_app
 
 PEER_CONTAINER_OPTIONS = (
     *("network", "hostname", "domain", "extra_hosts", "dns_search", "dns_options", "init", "tty", "stdin"),
@@ -24,6 +25,8 @@ PEER_CONTAINER_OPTIONS = (
 
 MAX_NETWORK_SIZE = 250
 """The most instances or service addresses in a network, which bounds its share of the owner's address pool."""
+MAX_PEER_TASKS = 100
+"""The most tasks that one member may run on another. Each keeps a stream open, and a member may have 256."""
 MAX_EPOCH = 2**62
 VOLUME_KEY = re.compile(r"[a-z0-9][a-z0-9-]{0,39}/[a-z0-9][a-z0-9.-]{0,79}")
 
@@ -139,6 +142,8 @@ def _check_container(options: ContainerOptions) -> Iterator[Refusal]:
 
 def _check_spec(spec: InstanceSpec) -> Iterator[Refusal]:
     yield from _check_fields(spec, _SPEC_FIELDS, "")
+    if is_task_app(spec.app) and spec.kind != "job":
+        yield Refusal("kind", "a task that is not a job")
     if spec.epoch > MAX_EPOCH:
         yield Refusal("epoch", f"an epoch above {MAX_EPOCH}")
     if not all(0 <= size <= MAX_NETWORK_SIZE for size in (spec.network_size, *spec.gateway_hosts.values())):

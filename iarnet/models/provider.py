@@ -89,6 +89,7 @@ class ProviderInfo(Value):
         remote_id: For a peer's provider, its ID on that peer. Empty otherwise.
         region: The region of the node that owns it, if one is configured.
         trusted_with_secrets: Whether instances that use secrets may run on it.
+        peer_limit: For a peer's provider, the most that its owner lets this node reserve while it is idle.
     """
 
     id: str = Field(pattern=r"^[a-z0-9][a-z0-9-]{0,62}$")
@@ -103,6 +104,7 @@ class ProviderInfo(Value):
     remote_id: str = ""
     region: str = ""
     trusted_with_secrets: bool = True
+    peer_limit: Resources | None = None
     architecture: str = "amd64"
     labels: dict[str, str] = {}
     capabilities: ProviderCapabilities = ProviderCapabilities()

@@ -13,6 +13,9 @@ from iarnet.models.task_files import FileLimits
 RESERVATION_S = 60.0
 """How long capacity or a network is held for an instance that does not exist yet."""
 
+CAPACITY_WAIT_S = 20.0
+"""How long an owner delays its answer to a borrower that waits for capacity."""
+
 PeerLeaseState = Literal["reserved", "active", "released", "expired", "abandoned", "evicted"]
 """`reserved` until the first instance exists, then `active`. The other states say why the lease ended."""
 

@@ -164,13 +164,15 @@ class TaskAttempt(Value):
     """One execution of a task on one provider.
 
     `outcome` is stored as soon as it is decided, before the instance is stopped or removed. With `is_retained`, the
-    instance stays until the task is removed. `ports` are published on the provider's host while the attempt runs.
+    instance stays until the task is removed. `deployed_at` is stored before the instance is requested, so an attempt
+    without it has not run. `ports` are published on the provider's host while the attempt runs.
     """
 
     number: int
     provider_id: str
     instance: str
     assigned_at: Timestamp
+    deployed_at: Timestamp | None = None
     started_at: Timestamp | None = None
     finished_at: Timestamp | None = None
     outcome: TaskOutcome | None = None

@@ -14,3 +14,8 @@ TASK_EPOCH = 1
 def is_task_app(app: str) -> bool:
     """Return whether an application name is reserved for tasks."""
     return app == TASK_APP
+
+
+def build_task_instance_name(task_id: str, attempt: int) -> str:
+    """Return the name of the instance of a task's attempt, which counts from 1."""
+    return f"iarnet-task-{task_id}-{attempt}"

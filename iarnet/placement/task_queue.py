@@ -7,7 +7,7 @@ from iarnet.errors import InsufficientCapacity
 from iarnet.models.placement import PlacementDemand, ProviderRejection
 from iarnet.models.provider import ProviderState
 from iarnet.models.quantity import format_milli_units, format_size
-from iarnet.models.resources import Resources
+from iarnet.models.resources import Capacity, Resources
 from iarnet.models.task import Task, TaskSpec
 from iarnet.placement.capacity import add_reservation
 from iarnet.placement.filters import find_provider_rejection
@@ -19,11 +19,20 @@ _BEHIND_OTHERS = "Waiting for capacity, behind tasks that have a higher priority
 
 
 class QueueDecision(NamedTuple):
-    """A task starts on `provider_id`, or waits for the `reason`."""
+    """A task starts on `provider_id`, or waits for the `reason` and keeps later tasks off the `awaited` providers."""
 
     task_id: str
     provider_id: str = ""
     reason: str = ""
+    awaited: frozenset[str] = frozenset()
+
+
+class ProviderRefusal(NamedTuple):
+    """A provider currently takes no task that needs at least `resources`."""
+
+    provider_id: str
+    reason: str
+    resources: Resources = Resources()
 
 
 def order_queue(tasks: Sequence[Task]) -> list[Task]:
@@ -50,7 +59,8 @@ def plan_dispatch(
     active: Sequence[Task],
     providers: Sequence[ProviderState],
     max_concurrent: int,
-    refusals: Mapping[str, str],
+    refusals: Sequence[ProviderRefusal] = (),
+    borrowed: Mapping[str, Resources] | None = None,
 ) -> list[QueueDecision]:
     """Decide for each queued task.
 
@@ -62,10 +72,13 @@ def plan_dispatch(
         active: The tasks that hold capacity.
         providers: All providers, with their reservations.
         max_concurrent: The most tasks that may be active.
-        refusals: Why a peer has just refused a task for lack of capacity, by provider ID.
+        refusals: What providers have refused, and have not had room for since.
+        borrowed: What the tasks of other nodes hold, by provider ID.
     """
-    states = {state.info.id: state for state in providers}
-    drained = {id: _without_tasks(state, active) for id, state in states.items()}
+    usable = [state for state in providers if not state.info.adopted_origin_id]
+    states = {state.info.id: assume_peer_limit(state) for state in usable}
+    # A peer counts with its last reported share here: this node cannot drain what others hold.
+    drained = {state.info.id: _without_tasks(state, active, borrowed or {}) for state in usable}
     slots, held = max_concurrent - len(active), set[str]()
     reasons: dict[str, str] = {}
     decisions: list[QueueDecision] = []
@@ -80,23 +93,35 @@ def plan_dispatch(
             decisions.append(QueueDecision(task.id, reason=reason))
             continue
         ranking = rank_providers([demand], states.values(), _POLICY)
-        if chosen := next((id for id in ranking.eligible if id not in held and id not in refusals), ""):
+        refused = {r.provider_id: r.reason for r in refusals if r.resources.minus(demand.resources) == Resources()}
+        if chosen := next((id for id in ranking.eligible if id not in held and id not in refused), ""):
             states[chosen] = add_reservation(states[chosen], [demand.resources])
             slots -= 1
             decisions.append(QueueDecision(task.id, chosen))
             continue
         future = {id for id, state in drained.items() if not find_provider_rejection([demand], state)}
-        reason = _BEHIND_OTHERS if future and future <= held else _explain_wait(ranking, refusals)
+        reason = _BEHIND_OTHERS if future and future <= held else _explain_wait(ranking, refused)
         reasons[key] = _BEHIND_OTHERS if future else reason
         held |= future
-        decisions.append(QueueDecision(task.id, reason=reason))
+        decisions.append(QueueDecision(task.id, reason=reason, awaited=frozenset(future)))
     return decisions
+
+
+def assume_peer_limit(state: ProviderState) -> ProviderState:
+    """Return a peer's provider as if this node were its only user, and any other provider unchanged.
+
+    What a peer has reported as free is seconds old, so its owner is asked for each task instead (decision 0145).
+    """
+    if (limit := state.info.peer_limit) is None:
+        return state
+    capacity = Capacity(total=limit, used=Resources(), available=limit)
+    return state.model_copy(update={"capacity": capacity, "managed_usage": Resources()})
 
 
 def require_possible_fit(spec: TaskSpec, providers: Sequence[ProviderState]) -> None:
     """Raise `InsufficientCapacity` with the nearest fit if no provider could run a task even if it were idle."""
     demand = build_task_demand(spec)
-    idle = [_make_idle(state) for state in providers]
+    idle = [_make_idle(assume_peer_limit(state)) for state in providers if not state.info.adopted_origin_id]
     ranking = rank_providers([demand], idle, _POLICY)
     if ranking.scores:
         return
@@ -117,9 +142,9 @@ def require_possible_fit(spec: TaskSpec, providers: Sequence[ProviderState]) -> 
     )
 
 
-def _without_tasks(state: ProviderState, active: Sequence[Task]) -> ProviderState:
+def _without_tasks(state: ProviderState, active: Sequence[Task], borrowed: Mapping[str, Resources]) -> ProviderState:
     here = (task for task in active if task.attempts[-1].provider_id == state.info.id)
-    held = sum((task.spec.resources.to_resources() for task in here), Resources())
+    held = sum((task.spec.resources.to_resources() for task in here), borrowed.get(state.info.id, Resources()))
     return state.model_copy(update={"reserved": state.reserved.minus(held)})
 
 

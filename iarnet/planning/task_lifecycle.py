@@ -8,7 +8,7 @@ from iarnet.models.instance import Instance, InstanceSpec, PortBinding
 from iarnet.models.lease import Lease
 from iarnet.models.quantity import format_size
 from iarnet.models.task import Task, TaskAttempt, TaskError, TaskOutcome, TaskOutputs
-from iarnet.models.workload import TASK_APP, TASK_EPOCH
+from iarnet.models.workload import TASK_APP, TASK_EPOCH, build_task_instance_name
 
 STOPPED = TaskError(code="Cancelled", message="The task was stopped.")
 
@@ -16,9 +16,14 @@ STOPPED = TaskError(code="Cancelled", message="The task was stopped.")
 def begin_attempt(task: Task, provider_id: str, now: datetime) -> Task:
     """Return a queued task with a new attempt on a provider."""
     number = len(task.attempts) + 1
-    instance = f"iarnet-task-{task.id}-{number}"
+    instance = build_task_instance_name(task.id, number)
     attempt = TaskAttempt(number=number, provider_id=provider_id, instance=instance, assigned_at=now)
     return task.model_copy(update={"state": "starting", "message": "", "attempts": (*task.attempts, attempt)})
+
+
+def mark_deployed(task: Task, now: datetime) -> Task:
+    """Return the task just before its instance is requested. From then on, it may have run."""
+    return task.update_attempt(deployed_at=task.attempts[-1].deployed_at or now)
 
 
 def mark_running(task: Task, started_at: datetime, ports: tuple[PortBinding, ...] = ()) -> Task:
@@ -81,7 +86,7 @@ def end_attempt(task: Task, now: datetime, *, is_retained: bool = False) -> Task
 
 
 def withdraw_attempt(task: Task, reason: str, now: datetime) -> Task:
-    """Return the task to the queue because its provider had no room after all. The attempt does not count."""
+    """Return the task to the queue because its provider could not start it after all. The attempt does not count."""
     queued = task.model_copy(update={"state": "queued", "message": reason, "attempts": task.attempts[:-1]})
     return request_stop(queued, now) if task.is_stop_requested else queued
 

@@ -2,7 +2,7 @@
 
 import asyncio
 from collections import defaultdict
-from collections.abc import Collection, Iterable
+from collections.abc import Callable, Collection, Iterable
 from datetime import timedelta
 from ipaddress import ip_address, ip_network
 
@@ -16,11 +16,13 @@ from iarnet.errors import (
 )
 from iarnet.models.instance import InstanceSpec
 from iarnet.models.lease import HostPort, Lease
+from iarnet.models.peer_workloads import MAX_PEER_TASKS
 from iarnet.models.provider import ProviderState
 from iarnet.models.quantity import format_milli_units, format_size
 from iarnet.models.resources import Resources
 from iarnet.models.sharing import RESERVATION_S, PeerLease, Scope, SharingPolicy
-from iarnet.placement.capacity import allocatable_resources, enforced_resources
+from iarnet.models.workload import TASK_EPOCH, is_task_app
+from iarnet.placement.capacity import allocatable_resources, enforced_resources, free_resources
 from iarnet.store.base import Clock, Store
 
 _MAX_HOST_PORTS = 64
@@ -28,9 +30,17 @@ _UNLIMITED = Resources(**dict.fromkeys(Resources.model_fields, 2**56))
 
 
 class PeerAccounting:
-    """Reserves resources for borrowers, within the limit per peer and the provider's free capacity."""
+    """Reserves resources for borrowers, within the limit per peer and the provider's free capacity.
+
+    Attributes:
+        on_release: Called when a borrower has freed resources.
+        changed: Set, and then replaced, when there may be more capacity for borrowers' tasks.
+    """
 
     def __init__(self, store: Store, policy: SharingPolicy, clock: Clock) -> None:
+        self.on_release: Callable[[], None] = lambda: None
+        self.changed = asyncio.Event()
+        self._awaited_providers: Collection[str] = ()
         self._store = store
         self._policy = policy
         self._clock = clock
@@ -44,28 +54,43 @@ class PeerAccounting:
             InsufficientCapacity: They exceed a limit.
             SpecMismatch: The instance `exists` and holds other resources. Spec hashes can be made to collide.
         """
-        provider_id = lease.scope.provider_id
-        entry = Lease(
-            id=_entry_id(lease, spec.name),
-            provider_id=provider_id,
-            app=lease.ledger_app,
-            component=spec.component,
-            instance=spec.name,
-            resources=spec.resources,
-            state="reserved",
-            epoch=spec.epoch,
-            expires_at=self._clock() + timedelta(seconds=RESERVATION_S),
+        entry = self._build_entry(lease, spec.name, spec.resources, component=spec.component, epoch=spec.epoch)
+        await self._reserve_entry(lease, entry, exists=exists)
+
+    async def reserve_task(self, lease: PeerLease, name: str, resources: Resources) -> None:
+        """Hold resources for 60 s for a task, unless it has been deployed. Raises `InsufficientCapacity`."""
+        if not any((each.instance, each.state) == (name, "active") for each in await self.list_entries(lease)):
+            await self._reserve_entry(lease, self._build_entry(lease, name, resources), exists=False)
+
+    async def require_task_capacity(self, lease: PeerLease, name: str, resources: Resources) -> None:
+        """Raise `InsufficientCapacity` if `reserve_task` would. Nothing is written, and the lease need not exist."""
+        entry, held = (
+            self._build_entry(lease, name, resources),
+            await self._list_origin_entries(lease.scope.origin_id),
         )
-        state = await self._get_state(provider_id)
+        if any(each.id == entry.id for each in held):
+            return
+        self._require_peer_limits(lease, entry, held)
+        state = await self._get_state(lease.scope.provider_id)
+        for key in enforced_resources(state):
+            if (needed := getattr(resources, key)) > (free := getattr(free_resources(state), key)):
+                format_amount = format_milli_units if key.endswith("millis") else format_size
+                message = f"{key.partition('_')[0]} {format_amount(needed)} requested, {format_amount(free)} free."
+                raise InsufficientCapacity(message, where=state.info.id, hint="Wait, or request less.")
+        await self._require_task_turn(lease, held)
+
+    def set_awaited_providers(self, provider_ids: Collection[str]) -> None:
+        """Keep borrowers' new tasks off the providers for which this node's own tasks are waiting."""
+        self._awaited_providers = provider_ids
+        self._announce_change()
+
+    async def keep_only_storage(self, lease: PeerLease, entry: Lease) -> None:
+        """Release the CPU, memory and GPUs of an instance that will never run again. It still counts as one."""
+        kept = entry.model_copy(update={"resources": Resources(storage_bytes=entry.resources.storage_bytes)})
         async with self._locks[lease.scope.origin_id]:
-            held = await self._list_origin_entries(lease.scope.origin_id)
-            if exists and any(each.id == entry.id and each.resources != entry.resources for each in held):
-                message = f"{spec.name} already exists with other resources."
-                raise SpecMismatch(message, where=provider_id, component=spec.component, hint="Remove it first.")
-            if not any((each.id, each.resources) == (entry.id, entry.resources) for each in held):
-                self._require_peer_limits(lease, entry, [each for each in held if each.id != entry.id])
-            cpu_limited = [provider_id] if "cpu_millis" in enforced_resources(state) else []
-            await self._store.ledger.reserve([entry], {provider_id: allocatable_resources(state)}, cpu_limited)
+            if entry in await self.list_entries(lease):  # the lease may have ended
+                await self._store.ledger.reserve([kept], {entry.provider_id: _UNLIMITED})
+        self._announce_release()
 
     async def copy_entries(self, lease: PeerLease, entries: Iterable[Lease]) -> None:
         """Hold for a lease what this node's own application holds. No limit applies: the instances exist."""
@@ -83,12 +108,15 @@ class PeerAccounting:
     async def release(self, lease: PeerLease, names: Collection[str]) -> None:
         """Release the resources and host ports of instances."""
         await self._store.ledger.release([_entry_id(lease, name) for name in names])
+        self._announce_release()
         for name in names:
             await self.claim_host_ports(lease, name, ())
 
     async def release_all(self, lease: PeerLease) -> None:
         """Release everything that a lease holds."""
-        await self._store.ledger.release([entry.id for entry in await self.list_entries(lease)])
+        async with self._locks[lease.scope.origin_id]:
+            await self._store.ledger.release([entry.id for entry in await self.list_entries(lease)])
+        self._announce_release()
         await self._store.ledger.release_ports(lease.ledger_app)
 
     async def list_entries(self, lease: PeerLease) -> list[Lease]:
@@ -158,6 +186,59 @@ class PeerAccounting:
         claim = (await self._store.ledger.list_ports(scope.provider_id)).get(port)
         leases = await self._store.peer_leases.list(scope.origin_id) if claim else ()
         return claim is None or any(lease.ledger_app == claim[0] for lease in leases)
+
+    def _build_entry(
+        self, lease: PeerLease, name: str, resources: Resources, *, component: str = "task", epoch: int = TASK_EPOCH
+    ) -> Lease:
+        return Lease(
+            id=_entry_id(lease, name),
+            provider_id=lease.scope.provider_id,
+            app=lease.ledger_app,
+            component=component,
+            instance=name,
+            resources=resources,
+            state="reserved",
+            epoch=epoch,
+            expires_at=self._clock() + timedelta(seconds=RESERVATION_S),
+        )
+
+    async def _reserve_entry(self, lease: PeerLease, entry: Lease, *, exists: bool) -> None:
+        provider_id = lease.scope.provider_id
+        state = await self._get_state(provider_id)
+        async with self._locks[lease.scope.origin_id]:
+            held = await self._list_origin_entries(lease.scope.origin_id)
+            if exists and any(each.id == entry.id and each.resources != entry.resources for each in held):
+                message = f"{entry.instance} already exists with other resources."
+                raise SpecMismatch(message, where=provider_id, component=entry.component, hint="Remove it first.")
+            if not any((each.id, each.resources) == (entry.id, entry.resources) for each in held):
+                others = [each for each in held if each.id != entry.id]
+                self._require_peer_limits(lease, entry, others)
+                if is_task_app(lease.app):
+                    await self._require_task_turn(lease, others)
+            cpu_limited = [provider_id] if "cpu_millis" in enforced_resources(state) else []
+            await self._store.ledger.reserve([entry], {provider_id: allocatable_resources(state)}, cpu_limited)
+
+    async def _require_task_turn(self, lease: PeerLease, others: list[Lease]) -> None:
+        node, provider_id, hint = self._policy.node, lease.scope.provider_id, "Wait for other tasks to end."
+        if provider_id in self._awaited_providers:
+            raise InsufficientCapacity(
+                f"Node {node} starts its own waiting tasks first.", where=provider_id, hint=hint
+            )
+        if len(others) < MAX_PEER_TASKS:
+            return
+        leases = await self._store.peer_leases.list(lease.scope.origin_id)
+        apps = {each.ledger_app for each in leases if is_task_app(each.app)}
+        if sum(each.app in apps and each.resources.memory_bytes > 0 for each in others) >= MAX_PEER_TASKS:
+            message = f"Node {node} runs at most {MAX_PEER_TASKS} tasks of one peer at a time."
+            raise InsufficientCapacity(message, where=provider_id, hint=hint)
+
+    def _announce_release(self) -> None:
+        self.on_release()
+        self._announce_change()
+
+    def _announce_change(self) -> None:
+        self.changed.set()
+        self.changed = asyncio.Event()
 
     async def _get_state(self, provider_id: str) -> ProviderState:
         for state in await self._store.providers.list_states():

@@ -26,10 +26,12 @@ from iarnet.models.sharing import (
     Scope,
     SharingPolicy,
 )
+from iarnet.models.workload import TASK_APP, is_task_app
 from iarnet.secrets.base import SecretStore
 from iarnet.sharing.accounting import PeerAccounting, sum_resources
 from iarnet.sharing.partitions import EVICTION_EPOCH, Partition, Partitions
 from iarnet.sharing.secrets import lease_secret_prefix
+from iarnet.sharing.tasks import free_exited_task
 from iarnet.store.base import Clock, Store
 
 LeaseHook = Callable[[PeerLease], Awaitable[None]]
@@ -119,6 +121,17 @@ class LeaseService:
             self._operations -= Counter([id])
             self._operation_ended.set()
 
+    async def preview(self, scope: Scope, controller: Member, app: str) -> PeerLease:
+        """Return the lease that `hold` would yield, or raise what it would, without opening one."""
+        lease = await self._store.peer_leases.find(scope.derive_lease_id(app))
+        self._require_not_evicted(lease)
+        return lease if lease and lease.is_open else await self._build_lease(scope, controller, app, controller.name)
+
+    async def free_exited_task(self, scope: Scope, name: str) -> None:
+        """Release the CPU, memory and GPUs of a borrower's task if it has exited."""
+        if lease := await self._store.peer_leases.find(scope.derive_lease_id(TASK_APP)):
+            await free_exited_task(self.accounting, self.partitions.get(scope), lease, name)
+
     async def activate(self, lease_id: str, epoch: int) -> None:
         """Record that an instance of a lease exists."""
         async with self._lock(lease_id):
@@ -136,7 +149,11 @@ class LeaseService:
                 partition = self.partitions.get(lease.scope)
                 if await partition.provider.list_instances(partition.owner, lease.app):
                     return
-                await self._end(lease, "released", "was removed by its controller")
+                if is_task_app(lease.app) and await self.accounting.list_entries(lease):
+                    # The next task has a reservation. If it never arrives, the lease expires.
+                    await self._save(lease, state="reserved")
+                else:
+                    await self._end(lease, "released", "was removed by its controller")
         await self._notify(lease)
 
     def schedule_image_cleanup(self, scope: Scope) -> None:
@@ -234,14 +251,18 @@ class LeaseService:
                 await self._notify(lease)
 
     async def measure_usage(self, provider_id: str) -> Resources:
-        """Measure the CPU and memory that borrowers use on a provider."""
+        """Measure the CPU and memory that borrowers use on a provider, and free those of their exited tasks."""
         total = Resources()
         leases = await self._store.peer_leases.list(provider_id=provider_id)
         # The instances of a local scope have this node's own label, so they are measured with its own.
         for scope in {x.scope for x in leases if x.is_open and not x.scope.is_local}:
             partition = self.partitions.get(scope)
-            await partition.sample_usage()
+            running = {sample.instance for sample in await partition.sample_usage()}
             total += partition.usage
+            for lease in (x for x in leases if x.scope == scope and is_task_app(x.app)):
+                for entry in await self.accounting.list_entries(lease):
+                    if entry.instance not in running and entry.resources.memory_bytes:
+                        await free_exited_task(self.accounting, partition, lease, entry.instance)
         return total
 
     async def list_statuses(self) -> list[PeerLeaseStatus]:
@@ -287,28 +308,31 @@ class LeaseService:
 
     async def _open(self, scope: Scope, controller: Member, app: str, origin_name: str) -> PeerLease:
         async with self._lock(f"origin {scope.origin_id}"):
-            count = sum(each.is_open for each in await self._store.peer_leases.list(scope.origin_id))
-            if count >= self.policy.applications:
-                raise InsufficientCapacity(
-                    f"{app} exceeds the limit of node {self.policy.node} on applications per peer: "
-                    f"{origin_name} has {count} of {self.policy.applications}.",
-                    where="sharing.applications",
-                    hint=f"Stop one, or ask the operator of {self.policy.node} to raise sharing.applications.",
-                )
-            now = self._clock()
-            lease = PeerLease(
-                id=scope.derive_lease_id(app),
-                scope=scope,
-                app=app,
-                origin_name=origin_name,
-                controller_id=controller.id,
-                created_at=now,
-                renewed_at=now,
-            )
+            lease = await self._build_lease(scope, controller, app, origin_name)
             self._watched.discard(lease.id)
             await self._store.peer_leases.save(lease)
         await self._add_event(lease, "granted", "was granted a lease")
         return lease
+
+    async def _build_lease(self, scope: Scope, controller: Member, app: str, origin_name: str) -> PeerLease:
+        count = sum(each.is_open for each in await self._store.peer_leases.list(scope.origin_id))
+        if count >= self.policy.applications:
+            raise InsufficientCapacity(
+                f"{app} exceeds the limit of node {self.policy.node} on applications per peer: "
+                f"{origin_name} has {count} of {self.policy.applications}.",
+                where="sharing.applications",
+                hint=f"Stop one, or ask the operator of {self.policy.node} to raise sharing.applications.",
+            )
+        now = self._clock()
+        return PeerLease(
+            id=scope.derive_lease_id(app),
+            scope=scope,
+            app=app,
+            origin_name=origin_name,
+            controller_id=controller.id,
+            created_at=now,
+            renewed_at=now,
+        )
 
     async def _wait_until_idle(self, lease_id: str) -> None:
         """Wait a while for a lease's operations to end. Retrying in the workflow would lengthen its history."""
@@ -327,6 +351,8 @@ class LeaseService:
             if not (entry and entry.state == "active") and not await self.accounting.activate(lease, instance.name):
                 # Its capacity was given away. The controller never learned of the instance, and deploys it again.
                 await partition.remove_instance(lease.app, instance.name)
+        if is_task_app(lease.app):  # a task is reserved before it is deployed, and the reservation expires by itself
+            entries = {name: entry for name, entry in entries.items() if entry.state == "active"}
         await self.accounting.release(lease, entries)
         if instances and lease.state == "reserved":
             return await self._save(lease, state="active", epoch=max(each.epoch for each in instances))
@@ -358,7 +384,9 @@ class LeaseService:
             others = await self.list_scope(lease.scope)
             if not any(each.is_open for each in others):
                 # A controller that is still there may be about to deploy an image, or to resume its transfer.
-                await partition.provider.remove_images(keep_pending=lease.state == "released")
+                # The lease of tasks ends whenever none runs, and the next task often has the same image.
+                if lease.state == "evicted" or not is_task_app(lease.app):
+                    await partition.provider.remove_images(keep_pending=lease.state == "released")
                 self.schedule_image_cleanup(lease.scope)
             lease = await self._save(lease, is_cleaned_up=True)
             async with self._cleaned_up:

@@ -22,14 +22,16 @@ from iarnet.models.peer_workloads import (
 )
 from iarnet.models.provider import ProviderEvent, ProviderHealth, UsageSample
 from iarnet.models.reconciliation import ManagedResource
-from iarnet.models.resources import Capacity
-from iarnet.models.sharing import PeerLease, Scope, split_remote_id
+from iarnet.models.resources import Capacity, Resources
+from iarnet.models.sharing import CAPACITY_WAIT_S, PeerLease, Scope, split_remote_id
 from iarnet.models.traffic import AppNetwork
+from iarnet.models.workload import TASK_APP, is_task_app
 from iarnet.providers.base import ContainerProvider, ExecSession, ImageSource
 from iarnet.providers.capabilities import require_disk_measurement, require_task_files
 from iarnet.sharing.controlled_provider import ControlledProvider
 from iarnet.sharing.controllers import ControlTable
 from iarnet.sharing.leases import LeaseService
+from iarnet.sharing.tasks import wait_for_task_capacity
 
 T = TypeVar("T")
 
@@ -116,6 +118,19 @@ class MemberScope:
                 self.leases.accounting.require_publishable(port.host_port, port.host_ip)
         return await run_to_completion(self._deploy(spec.model_copy(update={"owner": self.owner}), secrets, inputs))
 
+    async def reserve_task(self, name: str, resources: Resources) -> None:
+        """Hold resources for a task that is about to be deployed. See `ProviderScope.reserve_task`."""
+        accounting = self.leases.accounting
+        # Checked first, so that a refusal opens no lease.
+        await accounting.require_task_capacity(await self._preview_task_lease(), name, resources)
+        async with self.partition.lock(_require_instance_name(name)), self.hold_lease(TASK_APP) as lease:
+            await accounting.reserve_task(lease, name, resources)
+
+    async def wait_for_capacity(self, resources: Resources) -> None:
+        """Wait until a task would fit. See `ProviderScope.wait_for_capacity`."""
+        lease = await self._preview_task_lease()
+        await wait_for_task_capacity(self.leases.accounting, lease, resources, CAPACITY_WAIT_S)
+
     def refuse(self, refusal: Refusal | None, component: str = "") -> None:
         """Raise `ProviderRefused` if there is a refusal."""
         if refusal:
@@ -125,6 +140,11 @@ class MemberScope:
                 component=component,
                 hint="Remove the option, or run the component on one of the deploying node's own providers.",
             )
+
+    async def _preview_task_lease(self) -> PeerLease:
+        if refusal := self.find_control_refusal(TASK_APP):
+            raise refusal
+        return await self.leases.preview(self.scope, self._member, TASK_APP)
 
     async def _deploy(self, spec: InstanceSpec, secrets: Mapping[str, str], inputs: IO[bytes] | None) -> Instance:
         partition, accounting = self.partition, self.leases.accounting
@@ -139,6 +159,8 @@ class MemberScope:
                     component=spec.component,
                     hint="Remove it first. A changed component gets a new revision and therefore a new name.",
                 )
+            if existing and is_task_app(existing.app) and existing.state in ("running", "exited"):
+                return existing  # a task runs once, and its resources may have been freed
             await accounting.reserve(lease, spec, exists=existing is not None)
             try:
                 # Commands from the image may run for longer than a reservation lasts.
@@ -263,13 +285,18 @@ class ScopedProvider:
             return await self._provider.stop(name)
 
     async def restart(self, name: str) -> Instance:
-        """Restart one of the scope's instances."""
+        """Restart one of the scope's instances, unless it is a task."""
         async with self._partition.lock(_require_instance_name(name)):
+            if (found := await self._provider.inspect(name)) and is_task_app(found.app):
+                self._scope.refuse(Refusal("", "restarting a task"))
             return await self._provider.restart(name)
 
     async def inspect(self, name: str) -> Instance | None:
-        """Return one of the scope's instances, or None."""
-        return await self._provider.inspect(_require_instance_name(name))
+        """Return one of the scope's instances, or None. A task that is found to have exited frees its resources."""
+        found = await self._provider.inspect(_require_instance_name(name))
+        if found and found.state == "exited" and is_task_app(found.app):
+            await self._leases.free_exited_task(self._scope.scope, name)
+        return found
 
     async def list_instances(self, owner: str, app: str | None = None) -> list[Instance]:
         """List the scope's instances."""

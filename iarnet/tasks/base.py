@@ -3,6 +3,8 @@
 from dataclasses import dataclass
 from typing import Protocol
 
+from iarnet.models.provider import ProviderInfo
+from iarnet.models.resources import Resources
 from iarnet.models.task import Task, TaskNotice
 from iarnet.models.task_files import FileLimits
 
@@ -32,3 +34,13 @@ class TaskWorkflows(Protocol):
     async def list_open(self) -> set[str]:
         """Return the IDs of the running workflows. The newest may be missing."""
         ...
+
+
+class TaskReservations(Protocol):
+    """The owners of peers' providers. Both methods raise the errors of the provider contract."""
+
+    async def reserve(self, provider: ProviderInfo, instance: str, resources: Resources) -> None:
+        """Have resources held for an instance for 60 s. Idempotent. Raises `InsufficientCapacity`."""
+
+    async def wait_for_capacity(self, provider: ProviderInfo, resources: Resources) -> None:
+        """Return once `reserve` may succeed, or after at most half a minute."""

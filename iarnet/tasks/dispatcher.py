@@ -2,68 +2,96 @@
 
 import asyncio
 import time
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import suppress
 from typing import NamedTuple
 
 import structlog
 
 from iarnet.errors import IarnetError, InsufficientCapacity
+from iarnet.models.resources import Resources
 from iarnet.models.task import ACTIVE_STATES, WAITING_STATES, Task, TaskNotice
-from iarnet.placement.task_queue import plan_dispatch
+from iarnet.models.workload import is_task_app
+from iarnet.placement.capacity import add_reservation
+from iarnet.placement.task_queue import ProviderRefusal, plan_dispatch
+from iarnet.planning.task_lifecycle import begin_attempt
 from iarnet.runtime import fault_injection
 from iarnet.store.base import Store
-from iarnet.tasks.base import TaskPolicy, TaskWorkflows
+from iarnet.tasks.base import TaskPolicy, TaskReservations, TaskWorkflows
+from iarnet.tasks.peer_requests import PeerRequests
 
 # Applications, gossip and other processes change the capacity and the queue without waking the loops.
 _RECHECK_INTERVAL_S = 1.0
 _IDLE_INTERVAL_S = 60.0
-_REFUSAL_PAUSE_S = 2.0
+_MIN_PAUSE_S, _MAX_PAUSE_S = 2.0, 30.0
 _NOTICE_BATCH = 8
 
 log = structlog.get_logger()
 
 
-class _Refusal(NamedTuple):
+class _Pause(NamedTuple):
     reason: str
+    duration_s: float
     until: float
 
 
 class TaskDispatcher:
-    """Starts the tasks that fit. Several nodes may dispatch from one store."""
+    """Starts the tasks that fit. Several nodes may dispatch from one store.
 
-    def __init__(self, store: Store, workflows: TaskWorkflows, policy: TaskPolicy) -> None:
+    Attributes:
+        on_dispatch: Called after each pass, with the IDs of the providers that the waiting tasks need.
+    """
+
+    def __init__(
+        self, store: Store, workflows: TaskWorkflows, reservations: TaskReservations, policy: TaskPolicy
+    ) -> None:
+        self.on_dispatch: Callable[[frozenset[str]], None] = lambda provider_ids: None
         self._store = store
         self._workflows = workflows
         self._policy = policy
         self._dispatch_due = asyncio.Event()
         self._notices_due = asyncio.Event()
-        self._refusals: dict[str, _Refusal] = {}
+        self._pauses: dict[str, _Pause] = {}
+        self._peers = PeerRequests(store.tasks, reservations, policy.max_concurrent, self.wake)
+        self._awaited = frozenset[str]()
 
     def wake(self) -> None:
         """Look at the queue now."""
         self._dispatch_due.set()
 
     def pause_provider(self, provider_id: str, reason: str) -> None:
-        """Assign nothing to a provider for a moment, because its owner has less room than this node assumed."""
-        self._refusals[provider_id] = _Refusal(reason, time.monotonic() + _REFUSAL_PAUSE_S)
+        """Assign nothing to a provider that could not start a task: for 2 s, and up to 30 s if that repeats."""
+        now, last = time.monotonic(), self._pauses.get(provider_id)
+        if last and now < last.until:
+            return
+        is_repeated = last is not None and now < last.until + _MAX_PAUSE_S
+        duration_s = min(2 * last.duration_s, _MAX_PAUSE_S) if last and is_repeated else _MIN_PAUSE_S
+        self._pauses[provider_id] = _Pause(reason, duration_s, now + duration_s)
 
     def resume_provider(self, provider_id: str) -> None:
         """Note that a task has freed capacity on a provider."""
-        self._refusals.pop(provider_id, None)
+        self._pauses.pop(provider_id, None)
         self.wake()
 
     async def run(self) -> None:
         """Dispatch and notify until cancelled."""
-        await asyncio.gather(
-            self._repeat(self.dispatch, self._dispatch_due), self._repeat(self._notify, self._notices_due)
-        )
+        try:
+            await asyncio.gather(
+                self._repeat(self.dispatch, self._dispatch_due), self._repeat(self._notify, self._notices_due)
+            )
+        finally:
+            await self._peers.aclose()
 
     async def dispatch(self) -> bool:
         """Assign the queued tasks that fit, and store why the others wait. Return whether any were queued."""
         try:
+            # Read first: a task leaves this list only after it has left the queue.
+            pending = self._peers.list_pending()
             if queued := await self._store.tasks.list_tasks(["queued"]):
-                await self._dispatch(queued[::-1])
+                await self._dispatch(queued[::-1], pending)
+            else:
+                self._awaited = frozenset()
+            self.on_dispatch(self._awaited)
             return bool(queued)
         finally:
             self._notices_due.set()
@@ -76,21 +104,49 @@ class TaskDispatcher:
                 if not (current := await self._store.tasks.get(task.id)).is_finished:
                     await self._send_notices([current])
 
-    async def _dispatch(self, queued: Sequence[Task]) -> None:
+    async def _dispatch(self, queued: Sequence[Task], pending: Mapping[str, str]) -> None:
         tasks, limit, now = self._store.tasks, self._policy.max_concurrent, time.monotonic()
         active = await tasks.list_tasks(ACTIVE_STATES)
-        states = {state.info.id: state for state in await self._store.providers.list_states()}
-        refusals = {id: refusal.reason for id, refusal in self._refusals.items() if refusal.until > now}
-        decisions = plan_dispatch(queued, active, list(states.values()), limit, refusals)
+        # Only the node that knows a peer can ask it. Another node on this store has its own entry for that peer.
+        known = await self._store.providers.list_states()
+        states = {s.info.id: s for s in known if not s.info.node_id or s.info.home == self._policy.node}
+        assigned = {task.id for task in active}
+        waiting = {task.id: task for task in queued if task.id not in pending and task.id not in assigned}
+        planned = dict(states)
+        for task in (each for each in queued if each.id in pending and each.id not in assigned):
+            active.append(begin_attempt(task, id := pending[task.id], task.created_at))
+            if id in planned:
+                planned[id] = add_reservation(planned[id], [task.spec.resources.to_resources()])
+        paused = [ProviderRefusal(id, pause.reason) for id, pause in self._pauses.items() if pause.until > now]
+        borrowed = await self._sum_borrowed_tasks()
+        refusals = [*self._peers.refusals, *paused]
+        decisions = plan_dispatch([*waiting.values()], active, [*planned.values()], limit, refusals, borrowed)
         for decision in (each for each in decisions if each.provider_id):
+            if (state := states[decision.provider_id]).info.node_id:
+                self._peers.add(waiting[decision.task_id], state)
+                continue
             try:
-                await tasks.assign(decision.task_id, states[decision.provider_id], limit)
+                await tasks.assign(decision.task_id, state, limit)
             except InsufficientCapacity:  # taken in the meantime; later tasks must not overtake this one
                 return
             fault_injection.crash_if_fault_armed("task.assigned")
             self._notices_due.set()
-        known = {task.id: task.message for task in queued}
-        await tasks.set_messages({d.task_id: d.reason for d in decisions if d.reason not in ("", known[d.task_id])})
+        # An owner may yet refuse, and another pass follows its answer. Until then, the result is provisional.
+        is_provisional = bool(pending or self._peers.list_pending())
+        self._awaited = (self._awaited if is_provisional else frozenset()).union(*(d.awaited for d in decisions))
+        changed = (d for d in decisions if d.reason not in ("", waiting[d.task_id].message))
+        await tasks.set_messages(
+            {d.task_id: d.reason for d in changed if not (is_provisional and waiting[d.task_id].message)}
+        )
+
+    async def _sum_borrowed_tasks(self) -> dict[str, Resources]:
+        """Return what the running tasks of other nodes hold, by provider ID."""
+        sums: dict[str, Resources] = {}
+        for lease in (each for each in await self._store.peer_leases.list() if is_task_app(each.app)):
+            for entry in await self._store.ledger.list_leases(app=lease.ledger_app):
+                if entry.resources.memory_bytes:
+                    sums[entry.provider_id] = sums.get(entry.provider_id, Resources()) + entry.resources
+        return sums
 
     async def _notify(self) -> bool:
         while batch := await self._store.tasks.list_notices(_NOTICE_BATCH):

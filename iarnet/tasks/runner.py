@@ -15,6 +15,7 @@ from weakref import WeakValueDictionary
 
 from iarnet.errors import (
     Cancelled,
+    Forbidden,
     IarnetError,
     InstanceExited,
     InsufficientCapacity,
@@ -24,6 +25,7 @@ from iarnet.errors import (
 )
 from iarnet.models.instance import Instance, InstanceSpec
 from iarnet.models.peer_workloads import MAX_NETWORK_SIZE
+from iarnet.models.provider import ProviderState
 from iarnet.models.quantity import format_size
 from iarnet.models.task import Task, TaskError, TaskOutcome
 from iarnet.models.workload import TASK_EPOCH
@@ -50,6 +52,9 @@ _TICK_S = 0.5
 _REATTACH_DELAY_S = 0.05
 _INSPECTION_INTERVAL_S = 10.0
 _DISK_INTERVAL_S = 2.0
+# A peer is not trusted to let a task end: it could keep failing calls, or keep its log open.
+_PEER_FAILURE_LIMIT_S = 30.0
+_PEER_LOG_LIMIT_S = 120.0
 _STARTED_STATES = ("running", "exited", "lost")
 
 _Verdict = tuple[TaskOutcome, TaskError]
@@ -74,6 +79,7 @@ class TaskRunner:
         )
         self._files = TaskFileService(self.store, self.policy, self.clock)
         self._locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
+        self._overdue_since: dict[str, float] = {}
 
     async def run_attempt(self, task_id: str) -> Task:
         """Run the task's active attempt to its end, if it has one, and return the task.
@@ -86,10 +92,16 @@ class TaskRunner:
             task = await self.store.tasks.get(task_id)
             if not (attempt := task.active_attempt):
                 return task
+            provider = None
             try:
-                task = await self._run(task, self._get_provider(attempt.provider_id))
-            except ProviderUnavailable as error:
+                provider = self._get_provider(attempt.provider_id)
+                task = await self._run(task, provider)
+            except IarnetError as error:
+                is_from_peer = provider and provider.info.node_id and not isinstance(error, StoreUnavailable)
+                if not (is_from_peer or isinstance(error, ProviderUnavailable)):
+                    raise
                 task = await self._handle_outage(task_id, error)
+            self._overdue_since.pop(task_id, None)
             self.janitor.schedule_cleanup(attempt.provider_id)
             return task
 
@@ -109,14 +121,15 @@ class TaskRunner:
                 task = await self._supervise(task, provider)
         except (ProviderUnavailable, StoreUnavailable):
             raise
-        except InsufficientCapacity as error:
-            await provider.remove(name, TASK_EPOCH)
-            self.dispatcher.pause_provider(provider.info.id, error.message)
-            return await self._withdraw(task, f"Waiting for capacity: {error.message}")
         except Cancelled:
             task = await self._decide(task, ("stopped", lifecycle.STOPPED))
         except IarnetError as error:
-            if error.retryable and task.state == "running":
+            if isinstance(error, InsufficientCapacity) and task.state == "starting":
+                await provider.remove(name, TASK_EPOCH)
+                return await self._withdraw(task, error)
+            # An owner that turns remote access off does not stop what is running.
+            is_locked_out = provider.info.node_id and isinstance(error, Forbidden)
+            if is_locked_out or (error.retryable and task.state == "running"):
                 raise
             task = await self._decide(task, ("failed", self._describe_error(error)))
         fault_injection.crash_if_fault_armed("task.decided")
@@ -140,7 +153,7 @@ class TaskRunner:
         spec = lifecycle.build_task_instance(
             task, self.policy.owner, min(size, MAX_NETWORK_SIZE) if provider.info.node_id else size
         )
-        instance = await provider.inspect(spec.name)
+        instance = await provider.inspect(spec.name) if task.attempts[-1].deployed_at else None
         if instance is None or instance.state not in _STARTED_STATES:
             instance = await self._deploy(task, spec, provider)
         fault_injection.crash_if_fault_armed("task.started")
@@ -164,6 +177,8 @@ class TaskRunner:
 
     async def _launch(self, task: Task, spec: InstanceSpec, provider: Provider) -> Instance:
         await self.janitor.wait_for_release(provider.info.id)
+        now = self.clock()
+        await self.store.tasks.update(task.id, lambda current: lifecycle.mark_deployed(current, now))
         instance = await provider.deploy(spec)
         if instance.state in _STARTED_STATES:
             return instance
@@ -194,7 +209,11 @@ class TaskRunner:
             await asyncio.wait([enforcement, follower], return_when=asyncio.FIRST_COMPLETED)
             if enforcement.done() and not isinstance(enforcement.exception(), NotFound):
                 enforcement.result()
-            instance = await follower
+            await asyncio.wait([follower], timeout=_PEER_LOG_LIMIT_S if provider.info.node_id else None)
+            if follower.done():
+                instance = follower.result()
+            elif _is_alive(instance := await provider.inspect(attempt.instance)):
+                instance = None
         finally:
             for each in (enforcement, follower):
                 each.cancel()
@@ -254,7 +273,7 @@ class TaskRunner:
     def _check_deadline(self, task: Task) -> _Verdict | None:
         if task.is_stop_requested:
             return "stopped", lifecycle.STOPPED
-        started_at, limit = task.attempts[-1].started_at, task.spec.timeout_s
+        started_at, limit = task.attempts[-1].started_at or task.attempts[-1].deployed_at, task.spec.timeout_s
         if not (started_at and limit and self.clock() >= started_at + timedelta(seconds=limit)):
             return None
         message, hint = f"The task did not finish within {limit:g} s.", "Set a longer timeout, or 0 for none."
@@ -278,17 +297,19 @@ class TaskRunner:
         fault_injection.crash_if_fault_armed("task.collected")
         return await self.store.tasks.update(task.id, lambda current: lifecycle.record_outputs(current, outputs))
 
-    async def _handle_outage(self, task_id: str, error: ProviderUnavailable) -> Task:
+    async def _handle_outage(self, task_id: str, error: IarnetError) -> Task:
         """End an attempt on a provider that is gone, if nothing is gained by waiting for it. Otherwise raise.
 
         Silence does not prove that an instance has stopped, so a task that may still be working is waited for.
         """
         task = await self.store.tasks.get(task_id)
         id = task.attempts[-1].provider_id
+        if task.state == "starting" and not (task.attempts[-1].deployed_at or task.attempts[-1].outcome):
+            return await self._withdraw(task, error)
         state = next((s for s in await self.store.providers.list_states() if s.info.id == id), None)
         verdict = self._check_deadline(task)
         is_complete = task.attempts[-1].outcome and not lifecycle.awaits_outputs(task)
-        if state is None or (state.status == "unreachable" and (verdict or is_complete)):
+        if state is None or ((verdict or is_complete) and self._is_given_up(task, state)):
             message = f"Provider {id} is unreachable, so the result is unknown. {error.message}"
             hint = "If the instance still exists, it is removed when the provider returns."
             lost = TaskError(code=error.code, message=message, where=id, hint=hint)
@@ -298,13 +319,20 @@ class TaskRunner:
             return await self._end(await self._decide(task, ("stopped" if task.is_stop_requested else "lost", lost)))
         message = f"Waiting for provider {id}, which does not respond. Stop the task to give up on it."
         await self.store.tasks.update(task_id, lambda current: current.model_copy(update={"message": message}))
-        raise error
+        raise ProviderUnavailable(error.message, where=id, hint=error.hint)
+
+    def _is_given_up(self, task: Task, state: ProviderState) -> bool:
+        """Return whether to stop waiting for the provider of a task that is due to end."""
+        waited_s = time.monotonic() - self._overdue_since.setdefault(task.id, time.monotonic())
+        return state.status == "unreachable" or bool(state.info.node_id and waited_s > _PEER_FAILURE_LIMIT_S)
 
     async def _decide(self, task: Task, verdict: _Verdict) -> Task:
         return await self.store.tasks.update(task.id, lambda current: lifecycle.decide_attempt(current, *verdict))
 
-    async def _withdraw(self, task: Task, reason: str) -> Task:
-        now = self.clock()
+    async def _withdraw(self, task: Task, error: IarnetError) -> Task:
+        """Queue a task again whose attempt has not run, and keep tasks off its provider for a moment."""
+        self.dispatcher.pause_provider(task.attempts[-1].provider_id, error.message)
+        now, reason = self.clock(), f"Waiting for capacity: {error.message}"
         task = await self.store.tasks.update(
             task.id, lambda current: lifecycle.withdraw_attempt(current, reason, now)
         )

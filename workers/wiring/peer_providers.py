@@ -108,7 +108,8 @@ class PeerProviderSupervisor:
         self._infos = {state.info.id: state.info.model_copy(update={"home": self._node}) for state in states}
         self._providers.connect_discovered = self._attach
         for state in states:
-            if not state.is_advertised:
+            # The process may have ended between its first reservation and the monitor's first measurement.
+            if not state.is_advertised or state.reserved.memory_bytes:
                 self._attach(state.info.id)
         try:
             yield

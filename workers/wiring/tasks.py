@@ -6,8 +6,11 @@ from temporalio.client import Client
 
 from activities.tasks import TaskActivities, TemporalTaskWorkflows
 from iarnet.config.settings import Settings
+from iarnet.network.base import PeerCalls
 from iarnet.providers.base import ImageSource, Providers
+from iarnet.providers.peer.reservations import PeerReservations
 from iarnet.secrets.base import SecretStore
+from iarnet.sharing.accounting import PeerAccounting
 from iarnet.store.base import Clock, Store
 from iarnet.tasks.base import TaskPolicy
 from iarnet.tasks.dispatcher import TaskDispatcher
@@ -28,6 +31,8 @@ class NodeTasks:
         providers: Providers,
         images: ImageSource,
         secrets: SecretStore,
+        calls: PeerCalls,
+        accounting: PeerAccounting,
         owner: str,
         clock: Clock,
     ) -> None:
@@ -44,7 +49,9 @@ class NodeTasks:
             max_file_storage_bytes=tasks.max_file_storage_bytes,
             retention_s=tasks.retention_s,
         )
-        dispatcher = TaskDispatcher(store, TemporalTaskWorkflows(client), policy)
+        dispatcher = TaskDispatcher(store, TemporalTaskWorkflows(client), PeerReservations(calls), policy)
+        accounting.on_release = dispatcher.wake
+        dispatcher.on_dispatch = accounting.set_awaited_providers
         self.janitor = TaskJanitor(store, providers, owner)
         self.service = TaskService(store, providers, secrets, dispatcher, self.janitor, policy, clock)
         runner = TaskRunner(store, providers, images, secrets, dispatcher, self.janitor, policy, clock)

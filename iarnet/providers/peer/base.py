@@ -6,6 +6,7 @@ from typing import IO, Protocol
 
 from iarnet.models.instance import Instance, InstanceSpec
 from iarnet.models.network import Member
+from iarnet.models.resources import Resources
 from iarnet.models.task_files import FileLimits
 from iarnet.providers.base import Provider
 
@@ -41,6 +42,17 @@ class ProviderScope(Protocol):
         call carries any, so the scope keeps those that a health check needs. The spec's hash must not change.
         """
         ...
+
+    async def reserve_task(self, name: str, resources: Resources) -> None:
+        """Hold resources for a task's instance for 60 s, or until it is deployed or removed. Idempotent.
+
+        Raises:
+            InsufficientCapacity: They exceed a limit, or the owner's own tasks are waiting for them.
+            ProviderRefused: The borrower's tasks were evicted.
+        """
+
+    async def wait_for_capacity(self, resources: Resources) -> None:
+        """Return once `reserve_task` would succeed, or after `CAPACITY_WAIT_S`."""
 
 
 class ProviderScopes(Protocol):

@@ -8,7 +8,7 @@ from datetime import datetime
 
 from iarnet.models.network import LIVE_STATUSES, AdvertisedProvider, Peer
 from iarnet.models.provider import ProviderHealth, ProviderInfo, ProviderState
-from iarnet.models.resources import Capacity, ProviderLimits
+from iarnet.models.resources import Capacity, ProviderLimits, Resources
 from iarnet.models.sharing import join_remote_id
 from iarnet.providers.base import LOCAL_PROVIDER_ID
 
@@ -129,6 +129,7 @@ def _describe_provider(
         remote_id=provider.id,
         region=_clean_text(peer.info.region),
         trusted_with_secrets=is_trusted,
+        peer_limit=_get_limit(provider),
         architecture=_clean_text(provider.architecture),
         labels={_clean_text(key): _clean_text(value) for key, value in provider.labels.items()},
         capabilities=provider.capabilities,
@@ -141,7 +142,7 @@ def _describe_state(info: ProviderInfo, peer: Peer, provider: AdvertisedProvider
     if status == "unreachable":
         problem = f"Node {peer.info.name} " + ("cannot reach it." if peer.status == "alive" else "does not answer.")
     hint = "See `iarnet peers ls`, and `iarnet providers ls` on that node." if problem else ""
-    total = ProviderLimits(**dict(provider.share)).cap(provider.total) if provider.share else provider.total
+    total = _get_limit(provider)
     used = total.minus(provider.available)
     return ProviderState(
         info=info,
@@ -151,6 +152,10 @@ def _describe_state(info: ProviderInfo, peer: Peer, provider: AdvertisedProvider
         seen_at=now,
         is_advertised=True,
     )
+
+
+def _get_limit(provider: AdvertisedProvider) -> Resources:
+    return ProviderLimits(**dict(provider.share)).cap(provider.total) if provider.share else provider.total
 
 
 def _clean_text(text: str) -> str:

@@ -17,7 +17,8 @@ from iarnet.models.image import IMAGE_NAME_PATTERN
 from iarnet.models.instance import Instance, InstanceSpec, ListeningSocket, LogLine, LogQuery, ProbeResult
 from iarnet.models.provider import ProviderCapabilities, ProviderEvent, ProviderHealth, UsageSample
 from iarnet.models.reconciliation import ManagedResource
-from iarnet.models.resources import Capacity
+from iarnet.models.resources import Capacity, Resources
+from iarnet.models.sharing import CAPACITY_WAIT_S
 from iarnet.models.traffic import AppNetwork
 from iarnet.network.base import CALL_TIMEOUT_S
 from iarnet.providers import capabilities
@@ -62,6 +63,16 @@ class DeployArguments(Value):
 
     spec: InstanceSpec
     secrets: dict[str, str] = Field(default={}, repr=False)
+
+
+class DemandArguments(Value):
+    """The resources of a task."""
+
+    resources: Resources
+
+
+class ReservationArguments(InstanceArguments, DemandArguments):
+    """The instance of a task, which does not exist yet, and its resources."""
 
 
 class WaitArguments(Value):
@@ -258,10 +269,21 @@ IS_HOST_PORT_FREE = Call(
         a.port, a.protocol, published=a.published
     ),
 )
+RESERVE_TASK = Call(
+    "provider.reserve_task", ReservationArguments, None, lambda s, a: s.reserve_task(a.name, a.resources), 15.0
+)
+WAIT_FOR_CAPACITY = Call(
+    "provider.wait_for_capacity",
+    DemandArguments,
+    None,
+    lambda s, a: s.wait_for_capacity(a.resources),
+    CAPACITY_WAIT_S + 10,
+)
 LOGS = Feed("provider.logs", LogArguments, LogLine, lambda s, a: s.provider.logs(a.name, a.query))
 EVENTS = Feed("provider.events", NoArguments, ProviderEvent, lambda s, _: s.provider.events(s.owner))
 
 CALLS: tuple[Call[Any, Any], ...] = (
+    *(RESERVE_TASK, WAIT_FOR_CAPACITY),
     *(CHECK_HEALTH, CAPACITY, USAGE, DEPLOY, WAIT_READY, STOP, RESTART, REMOVE, RELEASE, INSPECT, LIST_INSTANCES),
     *(LIST_MANAGED_OBJECTS, REMOVE_MANAGED_OBJECT, MEASURE_VOLUMES, MEASURE_DISK, PROBE, LIST_LISTENERS),
     *(LIST_IMAGE_VOLUME_PATHS, ENSURE_NETWORK, IS_HOST_PORT_FREE),

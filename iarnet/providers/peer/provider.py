@@ -16,6 +16,7 @@ from iarnet.models.provider import ProviderEvent, ProviderHealth, ProviderInfo, 
 from iarnet.models.reconciliation import ManagedResource
 from iarnet.models.resources import Capacity, Resources
 from iarnet.models.traffic import AppNetwork
+from iarnet.models.workload import build_task_instance_name, is_task_app
 from iarnet.network.base import CALL_TIMEOUT_S, PeerCalls
 from iarnet.observability.tracing import trace_methods
 from iarnet.providers.base import ImageSource, SecretReader
@@ -270,7 +271,13 @@ class PeerProvider:
         """Return a reported instance as one of this provider, so that a peer cannot speak for another provider."""
         if name not in ("", instance.name) or not _INSTANCE_NAME.fullmatch(instance.name):
             raise invalid_reply_error(self.info.id, "it describes another instance")
-        if instance.name != f"iarnet-{instance.app}-{instance.component}-r{instance.revision}-{instance.replica}":
+        expected = f"iarnet-{instance.app}-{instance.component}-r{instance.revision}-{instance.replica}"
+        if is_task_app(instance.app):
+            expected = build_task_instance_name(instance.component, instance.replica)
+            # `iarnet run` exits with this code, and a shell would read 256 as success.
+            if instance.state == "exited" and instance.exit_code not in range(256):
+                instance = instance.model_copy(update={"exit_code": 255})
+        if instance.name != expected:
             raise invalid_reply_error(self.info.id, f"{instance.name} is not an instance of {instance.app}")
         if len(instance.model_dump_json()) > _MAX_INSTANCE_BYTES:
             raise invalid_reply_error(self.info.id, f"the description of {instance.name} is too large")

@@ -12,7 +12,7 @@ from iarnet.models.provider import ProviderState
 from iarnet.models.resources import MIB, ProviderLimits, Resources
 from iarnet.models.task import Task, TaskResources, TaskSpec
 from iarnet.placement.capacity import limit_capacity
-from iarnet.placement.task_queue import plan_dispatch, require_possible_fit
+from iarnet.placement.task_queue import ProviderRefusal, plan_dispatch, require_possible_fit
 from iarnet.planning.task_graph import expand_submission
 from iarnet.planning.task_lifecycle import begin_attempt
 from tests.unit.placement.test_scheduler import provider
@@ -35,7 +35,7 @@ def build_provider(id: str, mib: int, reserved_mib: int = 0) -> ProviderState:
 
 
 def list_providers(queued: list[Task], active: list[Task], *states: ProviderState) -> list[str]:
-    chosen = {each.task_id: each.provider_id for each in plan_dispatch(queued, active, states, 100, {})}
+    chosen = {each.task_id: each.provider_id for each in plan_dispatch(queued, active, states, 100)}
     return [chosen[task.id] for task in queued]
 
 
@@ -55,8 +55,10 @@ def test_task_that_waits_for_an_application_holds_nobody_back() -> None:
 
 def test_waiting_tasks_name_the_slot_limit_and_a_refusal() -> None:
     queued, states = build_tasks(build_spec(count=2)), [build_provider("p", 100)]
-    assert "tasks.max_concurrent" in plan_dispatch(queued, [], states, 1, {})[1].reason
-    assert plan_dispatch(queued, [], states, 9, {"p": "It is full."})[0].reason.endswith("p: It is full.")
+    assert "tasks.max_concurrent" in plan_dispatch(queued, [], states, 1)[1].reason
+    assert plan_dispatch(queued, [], states, 9, [ProviderRefusal("p", "It is full.")])[0].reason.endswith(
+        "p: It is full."
+    )
 
 
 @given(
@@ -68,7 +70,7 @@ def test_one_provider_serves_the_longest_prefix_that_fits(tasks: list[tuple[int,
     queued = build_tasks(*(build_spec(size, priority=priority) for size, priority in tasks))
     order = sorted(range(len(tasks)), key=lambda n: (-tasks[n][1], n))
     fitting = [n for k, n in enumerate(order) if k < slots and sum(tasks[m][0] for m in order[: k + 1]) <= mib]
-    decisions = plan_dispatch(queued, [], [build_provider("p", mib)], slots, {})
+    decisions = plan_dispatch(queued, [], [build_provider("p", mib)], slots)
     assert [each.task_id for each in decisions if each.provider_id] == [queued[n].id for n in fitting]
     assert all(each.provider_id or each.reason for each in decisions)
 

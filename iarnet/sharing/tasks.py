@@ -1,0 +1,44 @@
+"""Capacity for other members' tasks: waiting for it, and freeing it when a task exits (decision 0145)."""
+
+import asyncio
+from contextlib import suppress
+
+from iarnet.errors import InsufficientCapacity
+from iarnet.models.resources import Resources
+from iarnet.models.sharing import PeerLease
+from iarnet.sharing.accounting import PeerAccounting
+from iarnet.sharing.partitions import Partition
+
+# This node's applications and other workloads free capacity without a notification.
+_RECHECK_INTERVAL_S = 1.0
+
+
+async def wait_for_task_capacity(
+    accounting: PeerAccounting, lease: PeerLease, resources: Resources, timeout_s: float
+) -> None:
+    """Return once another task of a lease would fit, or after the timeout."""
+    loop = asyncio.get_running_loop()
+    deadline = loop.time() + timeout_s
+    while loop.time() < deadline:
+        changed = accounting.changed
+        with suppress(InsufficientCapacity):
+            await accounting.require_task_capacity(lease, "", resources)
+            return
+        with suppress(TimeoutError):
+            async with asyncio.timeout(_RECHECK_INTERVAL_S):
+                await changed.wait()
+
+
+async def free_exited_task(accounting: PeerAccounting, partition: Partition, lease: PeerLease, name: str) -> None:
+    """Free what a task no longer needs if it has exited, and everything if its instance is gone."""
+    lock = partition.lock(name)
+    if lock.locked():  # a call of the borrower, which may take minutes; the next measurement tries again
+        return
+    async with lock:
+        entry = next((each for each in await accounting.list_entries(lease) if each.instance == name), None)
+        if entry is None or entry.state != "active" or not entry.resources.memory_bytes:
+            return
+        if (instance := await partition.provider.inspect(name)) is None:
+            await accounting.release(lease, [name])
+        elif instance.state == "exited":
+            await accounting.keep_only_storage(lease, entry)
