@@ -1656,7 +1656,7 @@ export interface paths {
         };
         /**
          * List what runs where
-         * @description Return the number of instances of each component on each provider, or on one `provider`.
+         * @description Return the instances of each component and the active tasks on each provider, or on one `provider`.
          */
         get: operations["listWorkloads"];
         put?: never;
@@ -1676,7 +1676,7 @@ export interface paths {
         };
         /**
          * Get total capacity
-         * @description Return the total, used, available and reserved capacity of all active providers.
+         * @description Return the total, used, available and reserved capacity of all active providers, each machine once.
          */
         get: operations["getCapacity"];
         put?: never;
@@ -1827,7 +1827,7 @@ export interface paths {
         };
         /**
          * List resources
-         * @description Return all providers with their status, capacity and description.
+         * @description Return the host's hardware and network interfaces, and all providers with their status and capacity.
          */
         get: operations["listResources"];
         put?: never;
@@ -1854,6 +1854,26 @@ export interface paths {
          * @description Return the current usage of every application.
          */
         get: operations["listAppUsage"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/usage/tasks": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List the usage of running tasks
+         * @description Return the reservation and the current usage of every running task.
+         */
+        get: operations["listTaskUsage"];
         put?: never;
         post?: never;
         delete?: never;
@@ -1956,6 +1976,146 @@ export interface paths {
          *     Volumes are measured in the background, at most every 5 minutes. Storage is absent until that has finished.
          */
         get: operations["compatApplicationStatuses"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/host": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Get the host's hardware
+         * @description Return the operating system, CPU, memory, disks and network interfaces of the machine that serves the API.
+         */
+        get: operations["getHost"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/host/usage": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Get the host's usage
+         * @description Return the latest measurement of CPU, memory, disk and network. It is taken every `resources.interval`.
+         */
+        get: operations["getHostUsage"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/host/usage/history": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Get the host's usage history
+         * @description Return the mean usage in each step of a range.
+         */
+        get: operations["getHostUsageHistory"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/node": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Get node information
+         * @description Return the node's ID, name, address and location.
+         */
+        get: operations["compatNode"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/resources/usage": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Get the host's usage
+         * @description Return the latest measurement of CPU, memory, disk and network. It is taken every `resources.interval`.
+         */
+        get: operations["compatHostUsage"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/resources/usage/history": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Get the host's usage history
+         * @description Return the mean usage in each step of a range.
+         */
+        get: operations["compatHostUsageHistory"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/node/logs": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Get or follow the node's log
+         * @description Return the last `tail` matching entries since the process started; with `follow`, stream new ones too.
+         */
+        get: operations["getNodeLogs"];
         put?: never;
         post?: never;
         delete?: never;
@@ -4447,6 +4607,31 @@ export interface components {
             verified: boolean;
         };
         /**
+         * CompatNodeIdentity
+         * @description This node. `address` and `port` are those on which its API accepted the request.
+         *
+         *     `id` is empty in a process that serves only the API.
+         */
+        CompatNodeIdentity: {
+            /** Id */
+            id: string;
+            /** Name */
+            name: string;
+            /**
+             * Address
+             * @example 192.168.1.100
+             */
+            address: string;
+            /** Port */
+            port: number;
+            /** Region */
+            region: string;
+            /** Datacenter */
+            datacenter: string;
+            /** Version */
+            version: string;
+        };
+        /**
          * CompatNodeList
          * @description The nodes that allow remote access.
          */
@@ -4994,9 +5179,35 @@ export interface components {
         };
         /**
          * ComputeResourceList
-         * @description All providers, sorted by ID.
+         * @description The hardware of the node's host, and in `resources` all providers, sorted by ID.
          */
         ComputeResourceList: {
+            /** Hostname */
+            hostname: string;
+            /**
+             * Os
+             * @example Debian GNU/Linux 12 (bookworm)
+             */
+            os: string;
+            /** Kernel */
+            kernel: string;
+            /**
+             * Architecture
+             * @example x86_64
+             */
+            architecture: string;
+            /**
+             * Booted At
+             * Format: date-time
+             * @example 2026-12-24T18:00:00Z
+             */
+            booted_at: string;
+            cpu: components["schemas"]["HostCpu"] | null;
+            memory: components["schemas"]["HostMemory"] | null;
+            /** Disks */
+            disks: components["schemas"]["HostDisk"][] | null;
+            /** Network Interfaces */
+            network_interfaces: components["schemas"]["HostInterface"][] | null;
             /** Resources */
             resources: components["schemas"]["ComputeResource"][];
         };
@@ -5217,6 +5428,20 @@ export interface components {
             labels: {
                 [key: string]: string;
             };
+        };
+        /**
+         * CpuUsage
+         * @description CPU usage since the previous measurement. At 100 `percent`, all cores are busy.
+         *
+         *     `load_average` is over 1, 5 and 15 minutes.
+         */
+        CpuUsage: {
+            /** Percent */
+            percent: number;
+            /** Cores */
+            cores: number;
+            /** Load Average */
+            load_average: number[];
         };
         /**
          * CreateAppBody
@@ -6599,6 +6824,147 @@ export interface components {
             retries: number;
         };
         /**
+         * HostCpu
+         * @description The processors. `cores` counts logical ones; `model` is empty and `physical_cores` null if unknown.
+         */
+        HostCpu: {
+            /** Model */
+            model: string;
+            /** Cores */
+            cores: number;
+            /** Physical Cores */
+            physical_cores: number | null;
+        };
+        /**
+         * HostDisk
+         * @description The space of a file system. As in `df`, `percent` leaves out the blocks that are reserved for root.
+         */
+        HostDisk: {
+            /**
+             * Path
+             * @example /
+             */
+            path: string;
+            /** Device */
+            device: string;
+            /**
+             * File System
+             * @example ext4
+             */
+            file_system: string;
+            /** Total Bytes */
+            total_bytes: number;
+            /** Used Bytes */
+            used_bytes: number;
+            /** Available Bytes */
+            available_bytes: number;
+            /** Percent */
+            percent: number;
+        };
+        /**
+         * HostInfo
+         * @description The operating system and hardware of a host. The interfaces that connect its containers are left out.
+         */
+        HostInfo: {
+            /** Hostname */
+            hostname: string;
+            /**
+             * Os
+             * @example Debian GNU/Linux 12 (bookworm)
+             */
+            os: string;
+            /** Kernel */
+            kernel: string;
+            /**
+             * Architecture
+             * @example x86_64
+             */
+            architecture: string;
+            /**
+             * Booted At
+             * Format: date-time
+             * @example 2026-12-24T18:00:00Z
+             */
+            booted_at: string;
+            cpu: components["schemas"]["HostCpu"] | null;
+            memory: components["schemas"]["HostMemory"] | null;
+            /** Disks */
+            disks: components["schemas"]["HostDisk"][] | null;
+            /** Network Interfaces */
+            network_interfaces: components["schemas"]["HostInterface"][] | null;
+        };
+        /**
+         * HostInterface
+         * @description A network interface. `addresses` are in CIDR notation; `speed_mbps` is null if the driver reports none.
+         */
+        HostInterface: {
+            /**
+             * Name
+             * @example eth0
+             */
+            name: string;
+            /** Is Up */
+            is_up: boolean;
+            /** Mac Address */
+            mac_address: string;
+            /** Addresses */
+            addresses: string[];
+            /** Mtu */
+            mtu: number;
+            /** Speed Mbps */
+            speed_mbps: number | null;
+        };
+        /**
+         * HostMemory
+         * @description The size of the memory and of the swap space.
+         */
+        HostMemory: {
+            /** Total Bytes */
+            total_bytes: number;
+            /** Swap Bytes */
+            swap_bytes: number;
+        };
+        /**
+         * HostUsage
+         * @description A measurement of the `over_s` seconds before `measured_at`. `disk` is the file system of the data directory.
+         */
+        HostUsage: {
+            /**
+             * Measured At
+             * Format: date-time
+             * @example 2026-12-24T18:00:00Z
+             */
+            measured_at: string;
+            /** Over S */
+            over_s: number;
+            cpu: components["schemas"]["CpuUsage"] | null;
+            memory: components["schemas"]["MemoryUsage"] | null;
+            disk: components["schemas"]["HostDisk"] | null;
+            network: components["schemas"]["NetworkUsage"] | null;
+        };
+        /**
+         * HostUsageHistory
+         * @description The host's mean usage in consecutive steps of `step_s` seconds. `times` are their starts, in Unix time.
+         *
+         *     Each metric has one value for each time, with null for a gap. Memory and disk are the bytes in use.
+         */
+        HostUsageHistory: {
+            /** Step S */
+            step_s: number;
+            /** Times */
+            times: number[];
+            /** Cpu Percent */
+            cpu_percent: (number | null)[];
+            /** Memory Bytes */
+            memory_bytes: (number | null)[];
+            /** Disk Bytes */
+            disk_bytes: (number | null)[];
+            /** Received Bytes Per S */
+            received_bytes_per_s: (number | null)[];
+            /** Sent Bytes Per S */
+            sent_bytes_per_s: (number | null)[];
+        };
+        /**
          * ImageVolumes
          * @description Where the data of a component's image volumes is stored, if not under the component's name. Set by planning.
          *
@@ -7210,6 +7576,22 @@ export interface components {
             problems: components["schemas"]["MembershipProblem"][];
         };
         /**
+         * MemoryUsage
+         * @description Memory usage. Caches that the kernel can reclaim count as available.
+         */
+        MemoryUsage: {
+            /** Percent */
+            percent: number;
+            /** Total Bytes */
+            total_bytes: number;
+            /** Used Bytes */
+            used_bytes: number;
+            /** Available Bytes */
+            available_bytes: number;
+            /** Swap Used Bytes */
+            swap_used_bytes: number;
+        };
+        /**
          * MergedLog
          * @description Merged log lines, oldest first, with at most `tail` lines per instance.
          */
@@ -7259,6 +7641,24 @@ export interface components {
             fix: string;
         };
         /**
+         * NetworkUsage
+         * @description The traffic between the host and other machines, and that of each interface by name.
+         */
+        NetworkUsage: {
+            /** Received Bytes Per S */
+            received_bytes_per_s: number;
+            /** Sent Bytes Per S */
+            sent_bytes_per_s: number;
+            /** Received Bytes */
+            received_bytes: number;
+            /** Sent Bytes */
+            sent_bytes: number;
+            /** Interfaces */
+            interfaces: {
+                [key: string]: components["schemas"]["Throughput"];
+            };
+        };
+        /**
          * NodeHealth
          * @description Status of the node and of each dependency.
          */
@@ -7282,10 +7682,18 @@ export interface components {
         /**
          * NodeIdentity
          * @description Node identity. `owner` is the `iarnet.owner` label of its resources; `temporal_ui` may be empty.
+         *
+         *     `id` is derived from the node's key, and is empty in a process that serves only the API.
          */
         NodeIdentity: {
+            /** Id */
+            id: string;
             /** Node */
             node: string;
+            /** Region */
+            region: string;
+            /** Datacenter */
+            datacenter: string;
             /** Owner */
             owner: string;
             /** Version */
@@ -7396,6 +7804,41 @@ export interface components {
              * @default 0
              */
             active_allocations: number;
+        };
+        /**
+         * NodeLog
+         * @description Entries of the node's log, oldest first.
+         */
+        NodeLog: {
+            /** Entries */
+            entries: components["schemas"]["NodeLogEntry"][];
+        };
+        /**
+         * NodeLogEntry
+         * @description An entry of the node's log. `id` increases, also across restarts. Values that are not text are JSON.
+         */
+        NodeLogEntry: {
+            /** Id */
+            id: number;
+            /**
+             * Time
+             * Format: date-time
+             * @example 2026-12-24T18:00:00Z
+             */
+            time: string;
+            /**
+             * Level
+             * @enum {string}
+             */
+            level: "debug" | "info" | "warning" | "error";
+            /** Logger */
+            logger: string;
+            /** Message */
+            message: string;
+            /** Fields */
+            fields: {
+                [key: string]: string;
+            };
         };
         /**
          * Operation
@@ -8249,6 +8692,7 @@ export interface components {
          *
          *     Attributes:
          *         home: The node that is connected to it; its activities run on that node's task queue.
+         *         machine: Names the host of a provider that shares it with others. Their capacity exists only once.
          *         node_id: For a peer's provider, the ID of that peer. Empty otherwise.
          *         remote_id: For a peer's provider, its ID on that peer. Empty otherwise.
          *         region: The region of the node that owns it, if one is configured.
@@ -8285,6 +8729,11 @@ export interface components {
              * @default
              */
             home: string;
+            /**
+             * Machine
+             * @default
+             */
+            machine: string;
             /**
              * Node Id
              * @default
@@ -8479,8 +8928,9 @@ export interface components {
          * @description The last observed state of a provider, which is the input to placement.
          *
          *     `capacity` is the share that applications may use, after `limits` and the system reserve. `reserved` is the sum of
-         *     its leases. `managed_usage` is the measured usage of the instances that IARNet manages. With `is_advertised`, the
-         *     state comes from gossip: the provider is a peer's, this node has nothing on it, and nothing monitors it.
+         *     the leases, and `managed_usage` the measured usage of the instances that IARNet manages, on all providers with its
+         *     `ledger_key`. With `is_advertised`, the state comes from gossip: the provider is a peer's, this node has nothing
+         *     on it, and nothing monitors it.
          */
         ProviderState: {
             info: components["schemas"]["ProviderInfo"];
@@ -9928,6 +10378,24 @@ export interface components {
             max_concurrent: number;
         };
         /**
+         * TaskReservation
+         * @description A task that is starting or running, and the capacity that it holds on its provider.
+         */
+        TaskReservation: {
+            /**
+             * Provider Id
+             * @example local-docker
+             */
+            provider_id: string;
+            /** Task Id */
+            task_id: string;
+            /** Name */
+            name: string | null;
+            /** State */
+            state: ("blocked" | "queued" | "starting" | "running" | "skipped") | ("succeeded" | "failed" | "timed_out" | "stopped" | "lost");
+            resources: components["schemas"]["TaskResources"];
+        };
+        /**
          * TaskResources
          * @description A task's reservation and limits, in the units of `Resources`. Zero storage means no disk limit.
          */
@@ -10181,6 +10649,49 @@ export interface components {
              * @example 2026-12-24T18:00:00Z
              */
             expires_at: string;
+        };
+        /**
+         * TaskUsage
+         * @description The current usage of a running task, and the `resources` that it has reserved.
+         */
+        TaskUsage: {
+            /** Id */
+            id: string;
+            /** Name */
+            name: string | null;
+            /**
+             * Type
+             * @enum {string}
+             */
+            type: "container" | "process" | "vm";
+            /** Provider Id */
+            provider_id: string;
+            /** Uptime S */
+            uptime_s: number;
+            resources: components["schemas"]["TaskResources"];
+            usage: components["schemas"]["Usage"];
+        };
+        /**
+         * TaskUsageList
+         * @description The current usage of the running tasks, newest first.
+         */
+        TaskUsageList: {
+            /** Tasks */
+            tasks: components["schemas"]["TaskUsage"][];
+        };
+        /**
+         * Throughput
+         * @description Network traffic: rates since the previous measurement, and totals since the counters were last reset.
+         */
+        Throughput: {
+            /** Received Bytes Per S */
+            received_bytes_per_s: number;
+            /** Sent Bytes Per S */
+            sent_bytes_per_s: number;
+            /** Received Bytes */
+            received_bytes: number;
+            /** Sent Bytes */
+            sent_bytes: number;
         };
         /**
          * Timeline
@@ -10555,11 +11066,13 @@ export interface components {
         };
         /**
          * WorkloadList
-         * @description List of workloads, sorted by provider, application and component.
+         * @description The components of applications, sorted by provider, application and name, and the tasks, newest first.
          */
         WorkloadList: {
             /** Workloads */
             workloads: components["schemas"]["Workload"][];
+            /** Tasks */
+            tasks: components["schemas"]["TaskReservation"][];
         };
         /**
          * ProblemDetails
@@ -14593,6 +15106,34 @@ export interface operations {
             };
         };
     };
+    listTaskUsage: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["TaskUsageList"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
     getAppUsage: {
         parameters: {
             query?: never;
@@ -14739,6 +15280,220 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["ApplicationStatus"][];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    getHost: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["HostInfo"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    getHostUsage: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["HostUsage"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    getHostUsageHistory: {
+        parameters: {
+            query?: {
+                /** @description How far back to look. */
+                range?: "15m" | "1h" | "6h" | "24h" | "7d" | "30d";
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["HostUsageHistory"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    compatNode: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["CompatNodeIdentity"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    compatHostUsage: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["HostUsage"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    compatHostUsageHistory: {
+        parameters: {
+            query?: {
+                /** @description How far back to look. */
+                range?: "15m" | "1h" | "6h" | "24h" | "7d" | "30d";
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["HostUsageHistory"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    getNodeLogs: {
+        parameters: {
+            query?: {
+                /** @description The lowest level to include. */
+                level?: "debug" | "info" | "warning" | "error";
+                /** @description Text in the message or in a `key=value`. */
+                search?: string;
+                /** @description Include the API's access log. */
+                requests?: boolean;
+                tail?: number;
+                /** @description Include only entries after this `id`. */
+                after?: number;
+                follow?: boolean;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Server-sent events: entry. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["NodeLog"];
+                    "text/event-stream": unknown;
                 };
             };
             default: {
