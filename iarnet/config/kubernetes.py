@@ -7,6 +7,7 @@ from pydantic import AfterValidator, Field, model_validator
 
 from iarnet.config.sections import FilePath
 from iarnet.models.base import Value
+from iarnet.models.quantity import Seconds
 from iarnet.models.registry import validate_registry_prefix
 
 # The syntax of names and labels: https://kubernetes.io/docs/concepts/overview/working-with-objects/names/
@@ -82,6 +83,12 @@ class KubernetesOptions(Value):
     )
     ingress_class: _OptionalName = Field(
         default="", description="IngressClass that serves domains; empty uses the cluster's default"
+    )
+    task_idle_timeout: Seconds = Field(
+        default=300.0,
+        ge=0,
+        le=86400,
+        description="time without tasks after which their namespace is deleted, with `namespace_per_app`",
     )
 
     @model_validator(mode="after")

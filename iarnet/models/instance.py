@@ -105,6 +105,7 @@ class Instance(Value):
     `bridge` is the host's interface in the network of `address`, if the provider has one.
     `volumes` holds the keys of the volumes that it mounts, including image volumes (see `iarnet.models.volume`).
     `is_restarting` means that it does not run now, but that its platform will start it without being asked.
+    `exceeded_disk_limit` means that its platform has ended it for that reason, whatever its exit code.
     `notes` are for the user, and only the result of deploying the instance has any.
     """
 
@@ -126,6 +127,7 @@ class Instance(Value):
     volumes: tuple[str, ...] = ()
     exit_code: int | None = None
     oom_killed: bool = False
+    exceeded_disk_limit: bool = False
     is_restarting: bool = False
     started_at: Timestamp | None = None
     finished_at: Timestamp | None = None

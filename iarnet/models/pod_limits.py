@@ -25,17 +25,27 @@ class PodRefusal(NamedTuple):
     request: str
     advice: str
 
+    def describe(self) -> str:
+        """Return the text for `PlacementDemand.pod_refusal`."""
+        return f"{self.request}, which is not possible on Kubernetes ({self.advice})"
+
+
+def find_user_refusal(user: str | None) -> PodRefusal | None:
+    """Return the refusal of a user that is given by name, which only the image could resolve."""
+    if user and not _USER.fullmatch(user):
+        return PodRefusal(f"runs as the user {user}", "use a numeric ID such as 1000:1000")
+    return None
+
 
 def find_pod_refusal(workload: Component | InstanceSpec) -> PodRefusal | None:
     """Return the first thing that a component or an instance asks for and a pod cannot honor."""
+    if refusal := find_user_refusal(workload.user):
+        return refusal
     options = workload.container
     tmpfs = [each for text in options.tmpfs.values() for each in text.split(",")]
     unsupported = {
         ("sets {}", "remove the setting"): [
             name for name in options.model_dump(exclude_defaults=True) if name not in POD_CONTAINER_OPTIONS
-        ],
-        ("runs as the user {}", "use a numeric ID such as 1000:1000"): [
-            user for user in [workload.user] if user and not _USER.fullmatch(user)
         ],
         ("joins the group {}", "use a numeric ID"): [name for name in options.groups if not name.isdecimal()],
         ("needs the repository's files in the writable volume at {}", "mount them read-only"): [

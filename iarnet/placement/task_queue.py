@@ -5,6 +5,7 @@ from typing import NamedTuple
 
 from iarnet.errors import InsufficientCapacity
 from iarnet.models.placement import PlacementDemand, ProviderRejection
+from iarnet.models.pod_limits import find_user_refusal
 from iarnet.models.provider import ProviderState
 from iarnet.models.quantity import format_milli_units, format_size
 from iarnet.models.resources import Capacity, Resources
@@ -51,6 +52,7 @@ def build_task_demand(spec: TaskSpec) -> PlacementDemand:
         needs_task_files=spec.uses_files,
         needs_secrets=bool(spec.secrets),
         constraints=spec.placement,
+        pod_refusal=refusal.describe() if (refusal := find_user_refusal(spec.user)) else "",
     )
 
 

@@ -34,7 +34,7 @@ def placement_demand(component: Component, architectures: tuple[str, ...] = ()) 
         architectures=architectures,
         container_options=tuple(component.container.model_dump(exclude_defaults=True)),
         peer_refusal=refusal.request if refusal else "",
-        pod_refusal=f"{pod.request}, which is not possible on Kubernetes ({pod.advice})" if pod else "",
+        pod_refusal=pod.describe() if pod else "",
         constraints=component.placement or PlacementConstraints(),
     )
 

@@ -41,6 +41,11 @@ def decide_attempt(task: Task, outcome: TaskOutcome, error: TaskError | None = N
 def record_exit(task: Task, instance: Instance) -> Task:
     """Return the task after its instance has exited."""
     task = task.update_attempt(exit_code=instance.exit_code)
+    if instance.exceeded_disk_limit:
+        message = f"The task exceeded its disk limit of {format_size(task.spec.resources.storage_bytes)}."
+        where, hint = "resources.storage_bytes", "Request more disk space."
+        error = TaskError(code="DiskLimitExceeded", message=message, where=where, hint=hint)
+        return decide_attempt(task, "failed", error)
     if instance.exit_code == 0:
         return decide_attempt(task, "succeeded")
     code, hint = "InstanceExited", f"See `iarnet tasks logs {task.id}`."

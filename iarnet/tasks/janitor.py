@@ -1,6 +1,7 @@
 """Removes what tasks leave on providers: surplus instances and volumes, and the shared network once it is idle."""
 
 import asyncio
+import time
 from collections import defaultdict
 from contextlib import suppress
 
@@ -27,6 +28,7 @@ class TaskJanitor:
         self._owner = owner
         self._release_locks: defaultdict[str, asyncio.Lock] = defaultdict(asyncio.Lock)
         self._scheduled: dict[str, asyncio.Task[None]] = {}
+        self._used_at: dict[str, float] = {}
         self._running: set[asyncio.Task[None]] = set()
 
     async def wait_for_release(self, provider_id: str) -> None:
@@ -35,11 +37,9 @@ class TaskJanitor:
             return
 
     def schedule_cleanup(self, provider_id: str) -> None:
-        """Clean a provider up in a few seconds."""
-        if provider_id not in self._scheduled:
-            cleanup = self._scheduled[provider_id] = asyncio.create_task(self._clean_up_later(provider_id))
-            self._running.add(cleanup)
-            cleanup.add_done_callback(self._running.discard)
+        """Clean a provider up in a few seconds, and release it once its `task_idle_timeout_s` has passed."""
+        self._used_at[provider_id] = time.monotonic()
+        self._schedule(provider_id)
 
     async def clean_up(self, provider: Provider) -> None:
         """Remove the objects that no task needs. Raises `ProviderError`."""
@@ -59,7 +59,10 @@ class TaskJanitor:
         async with self._release_locks[provider.info.id]:
             if is_needed or await self._store.ledger.list_leases(provider.info.id, TASK_APP):
                 return
-            if not await provider.list_instances(self._owner, TASK_APP):
+            idle_s = time.monotonic() - self._used_at.get(provider.info.id, float("-inf"))
+            if idle_s < provider.info.capabilities.task_idle_timeout_s:
+                self._schedule(provider.info.id)
+            elif not await provider.list_instances(self._owner, TASK_APP):
                 await provider.release(TASK_APP, TASK_EPOCH)
 
     async def aclose(self) -> None:
@@ -67,6 +70,12 @@ class TaskJanitor:
         for cleanup in self._running:
             cleanup.cancel()
         await asyncio.gather(*self._running, return_exceptions=True)
+
+    def _schedule(self, provider_id: str) -> None:
+        if provider_id not in self._scheduled:
+            cleanup = self._scheduled[provider_id] = asyncio.create_task(self._clean_up_later(provider_id))
+            self._running.add(cleanup)
+            cleanup.add_done_callback(self._running.discard)
 
     async def _clean_up_later(self, provider_id: str) -> None:
         await asyncio.sleep(_IDLE_DELAY_S)

@@ -185,7 +185,7 @@ class TaskRunner:
         try:
             return await self._await_unless_stopped(task, provider.wait_ready(spec, "started", instance))
         except InstanceExited:  # it may have run to its end between two looks
-            if (found := await provider.inspect(spec.name)) and found.state == "exited":
+            if (found := await provider.inspect(spec.name)) and found.state in _STARTED_STATES:
                 return found
             raise
 
@@ -218,8 +218,9 @@ class TaskRunner:
             for each in (enforcement, follower):
                 each.cancel()
             await asyncio.gather(enforcement, follower, return_exceptions=True)
-        if instance is None:
-            message = f"The instance disappeared from {provider.info.id} before its result was known."
+        if instance is None or instance.state != "exited":
+            cause = f": {instance.message}" if instance and instance.message else ""
+            message = f"The instance disappeared from {provider.info.id} before its result was known{cause}."
             hint = "Set retries to have such a task run again."
             return await self._decide(task, ("lost", TaskError(code="InstanceLost", message=message, hint=hint)))
         if not attempt.outcome and (verdict := await self._check_disk(task, provider)):
@@ -227,7 +228,7 @@ class TaskRunner:
         return await self.store.tasks.update(task.id, lambda current: lifecycle.record_exit(current, instance))
 
     async def _follow(self, task: Task, provider: Provider) -> Instance | None:
-        """Collect the output until the instance has exited, and return it; None if it no longer exists."""
+        """Collect the output until the instance has ended, and return it; None if it no longer exists."""
         attempt, delay = task.attempts[-1], _REATTACH_DELAY_S
         while True:
             collector = asyncio.create_task(self._logs.collect(task.id, attempt, provider, follow=True))
@@ -245,10 +246,9 @@ class TaskRunner:
             if not _is_alive(instance := await provider.inspect(attempt.instance)):
                 break
             await asyncio.sleep(delay := min(delay * 2, 1.0))
-        if instance is None or instance.state != "exited":
-            return None
-        # A stream can end just before the last lines are written.
-        await self._logs.collect(task.id, attempt, provider, follow=False)
+        if instance and instance.state == "exited":
+            # A stream can end just before the last lines are written.
+            await self._logs.collect(task.id, attempt, provider, follow=False)
         return instance
 
     async def _enforce_limits(self, task: Task, provider: Provider) -> None:

@@ -1,12 +1,14 @@
 """An instance's Deployment, StatefulSet or Job, and the `Instance` that it and its pods represent. Pure."""
 
 import json
+import re
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from datetime import datetime
 from functools import cached_property
 
 from iarnet.models.instance import Instance, InstanceSpec
+from iarnet.models.workload import is_task_app
 from iarnet.providers.kubernetes import kinds
 from iarnet.providers.kubernetes.cluster import get_condition, is_terminating
 from iarnet.providers.kubernetes.kinds import Kind, Object
@@ -15,10 +17,16 @@ from iarnet.providers.kubernetes.names import NAME_ANNOTATION, KubernetesNames
 
 CONTROLLER_KINDS = (kinds.DEPLOYMENT, kinds.STATEFUL_SET, kinds.JOB)
 
+STOP_DEADLINE_S = 1
+"""The `activeDeadlineSeconds` with which the pod of a task is stopped. It is the lowest that the API accepts."""
+
 _IDENTITY_ANNOTATION = "iarnet.instance"
 """The fields of `Instance` that never change, as JSON."""
 _STARTED_ANNOTATION = "iarnet.started"
 """Tells a controller that was stopped from one that was never started."""
+_DISK_EVICTION = re.compile(r"exceeds the total limit of containers|exceeded its local ephemeral storage limit")
+"""The kubelet's messages for a pod or container over its own limit. The reason `Evicted` also covers a full node."""
+_KILLED_STATUS = 128 + 9
 
 
 def select_controller_kind(spec: InstanceSpec, *, has_volumes: bool) -> Kind:
@@ -35,18 +43,14 @@ def build_controller(spec: InstanceSpec, template: Object, volumes: Iterable[str
     fields = {"name", "app", "component", "replica", "revision", "epoch", "image", "ports"}
     identity = spec.model_dump(mode="json", include=fields) | {"spec_hash": spec.spec_hash, "volumes": keys}
     scalable = {"replicas": 0, "selector": {"matchLabels": names.selector(spec.app, instance=spec.name)}}
+    # A job that fails is not repeated, but one that is evicted is. A task is never repeated.
+    rules = [{"action": "Ignore", "onPodConditions": [{"type": "DisruptionTarget", "status": "True"}]}]
+    disruption = {} if is_task_app(spec.app) else {"podFailurePolicy": {"rules": rules}}
     by_kind: dict[Kind, Object] = {
         kinds.DEPLOYMENT: scalable,
         # An ordered StatefulSet does not scale down while its pod is unhealthy.
         kinds.STATEFUL_SET: scalable | {"serviceName": name, "podManagementPolicy": "Parallel"},
-        # A job that fails is not repeated, but one that is evicted is.
-        kinds.JOB: {
-            "suspend": True,
-            "backoffLimit": 0,
-            "podFailurePolicy": {
-                "rules": [{"action": "Ignore", "onPodConditions": [{"type": "DisruptionTarget", "status": "True"}]}]
-            },
-        },
+        kinds.JOB: {"suspend": True, "backoffLimit": 0, **disruption},
     }
     metadata = {
         "name": name,
@@ -66,7 +70,7 @@ def build_scale_patch(controller: Object, *, is_started: bool) -> Object:
 
 
 def build_dependent_metadata(controller: Object) -> Object:
-    """Return the metadata of a Secret or ConfigMap that Kubernetes deletes along with the controller."""
+    """Return the metadata of an object, such as a Secret, that Kubernetes deletes along with the controller."""
     metadata = controller["metadata"]
     owner = {key: controller[key] for key in ("apiVersion", "kind")} | {key: metadata[key] for key in ("name", "uid")}
     return {key: metadata[key] for key in ("name", "namespace", "labels")} | {"ownerReferences": [owner]}
@@ -98,6 +102,11 @@ class Workload:
         return bool(self.controller["kind"] == "Job")
 
     @property
+    def is_task(self) -> bool:
+        """Whether the controller is the Job of a task, which gets one pod at most."""
+        return is_task_app(self.identity.app)
+
+    @property
     def is_started(self) -> bool:
         """Whether the controller is meant to have a pod."""
         spec = self.controller["spec"]
@@ -109,6 +118,9 @@ class Workload:
         created = self.controller["metadata"]["creationTimestamp"]
         # Older pods belong to a removed controller with the same name.
         own = (pod for pod in self.pods if pod["metadata"]["creationTimestamp"] >= created)
+        if self.is_task:  # The Job of a task that was queued again can follow its predecessor within a second.
+            uid = self.controller["metadata"]["uid"]
+            own = (pod for pod in own if any(o["uid"] == uid for o in pod["metadata"].get("ownerReferences", ())))
         return max(
             own,
             key=lambda pod: (not is_terminating(pod), not is_finished(pod), pod["metadata"]["creationTimestamp"]),
@@ -138,7 +150,7 @@ class Workload:
     @cached_property
     def instance(self) -> Instance:
         """The instance with its current state."""
-        return self._describe(self._read_state())
+        return self._describe(self._read_task_state() if self.is_task else self._read_state())
 
     def describe_exit(self, terminated: Object) -> Instance:
         """Return the instance as of a container's `terminated` state."""
@@ -172,6 +184,35 @@ class Workload:
             return {"state": "exited", "message": "stopped"} | self._read_job_result()
         return {"state": "created"}
 
+    def _read_task_state(self) -> Object:
+        """Return the state of a task. It is `lost` if Kubernetes or its user has ended the pod."""
+        pod, state = self.pod, self.container.get("state", {})
+        if pod is None:
+            return self._read_task_state_without_pod()
+        condition = get_condition(pod, "DisruptionTarget")
+        disruption = format_reason(condition) if condition.get("status") == "True" else ""
+        # The node of such a pod is unreachable, and will not report its end.
+        is_abandoned = disruption.startswith("DeletionByTaintManager")
+        if is_terminating(pod) and (is_abandoned or "running" not in state):
+            return self._read_task_state_without_pod(disruption)
+        terminated = state.get("terminated", {})
+        # The kubelet tells why it has ended a pod only along with the final phase. An injected sidecar prevents that.
+        if is_finished(pod) or (terminated and len(pod["spec"]["containers"]) > 1):
+            return _read_task_end(pod, terminated, disruption)
+        if started_at := _parse_time((state.get("running") or terminated).get("startedAt")):
+            return {"state": "running", "address": pod["status"].get("podIP"), "started_at": started_at}
+        return {"message": format_reason(state.get("waiting") or get_condition(pod, "PodScheduled"))}
+
+    def _read_task_state_without_pod(self, cause: str = "") -> Object:
+        if _STARTED_ANNOTATION not in self.controller["metadata"]["annotations"]:
+            return {"state": "created"}
+        if not self.is_started:
+            return {"state": "lost", "message": "its Job was suspended"}
+        # Even a complete Job proves nothing: the program may have responded to the deletion with the exit code 0.
+        if self.pod or self._read_job_result():
+            return {"state": "lost", "message": "its pod was deleted" + (f" ({cause})" if cause else "")}
+        return {}
+
     def _read_job_result(self) -> Object:
         """Return the outcome of a Job that has ended, which outlasts its pod."""
         for name, exit_code in (("Complete", 0), ("Failed", 1)):
@@ -190,6 +231,24 @@ def is_finished(pod: Object) -> bool:
 def format_reason(source: Object) -> str:
     """Return the `reason` and `message` of a condition, event or container state as `Reason: message`."""
     return ": ".join(filter(None, (source.get("reason"), source.get("message", "").strip().rstrip("."))))
+
+
+def is_disk_eviction(source: Object) -> bool:
+    """Return whether a pod's status or event reports that the pod has exceeded its own limit of ephemeral storage."""
+    return source.get("reason") == "Evicted" and _DISK_EVICTION.search(source.get("message", "")) is not None
+
+
+def _read_task_end(pod: Object, terminated: Object, disruption: str) -> Object:
+    """Return the final state of a task. The exit code of a program that Kubernetes has interrupted proves nothing."""
+    status, ended = pod["status"], _read_exit(terminated) if terminated else {}
+    if is_disk_eviction(status):
+        return {"state": "exited", "exit_code": _KILLED_STATUS} | ended | {"exceeded_disk_limit": True}
+    is_stopped = pod["spec"].get("activeDeadlineSeconds") == STOP_DEADLINE_S
+    cause = "" if is_stopped else format_reason(status) or disruption
+    if ended and not cause and terminated.get("reason") != "ContainerStatusUnknown":
+        return ended
+    cause = cause or format_reason(terminated) or "no reason is reported"
+    return {"state": "lost", "message": f"Kubernetes ended its pod ({cause})"}
 
 
 def _read_exit(terminated: Object) -> Object:

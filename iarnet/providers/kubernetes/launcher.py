@@ -4,6 +4,7 @@ from collections.abc import Sequence
 
 from iarnet.errors import SpecMismatch
 from iarnet.models.instance import InstanceSpec
+from iarnet.models.workload import is_task_app
 from iarnet.providers.base import SecretReader
 from iarnet.providers.kubernetes import kinds
 from iarnet.providers.kubernetes.claims import ensure_claim, list_claim_mounts
@@ -23,6 +24,7 @@ from iarnet.providers.kubernetes.namespaces import ensure_namespace
 from iarnet.providers.kubernetes.pod_data import PodData, resolve_pod_data
 from iarnet.providers.kubernetes.pod_network import add_pod_networking
 from iarnet.providers.kubernetes.pod_template import build_pod_template
+from iarnet.providers.kubernetes.traffic_manifests import build_task_policy
 from iarnet.providers.kubernetes.workloads import WorkloadView
 from iarnet.runtime import fault_injection
 
@@ -42,7 +44,8 @@ async def create_workload(
     # First, because a terminating namespace has lost its Services, and their absence alone would be retried.
     await ensure_namespace(cluster, spec.app)
     fault_injection.crash_if_fault_armed("kubernetes.namespace.created")
-    mounts = await list_claim_mounts(cluster, spec, image.volume_paths)
+    # A task keeps no data, so the container runtime provides the volumes that its image declares.
+    mounts = [] if is_task_app(spec.app) else await list_claim_mounts(cluster, spec, image.volume_paths)
     data = await _resolve_data(cluster, spec, image, secrets)
     template = build_pod_template(
         spec, data, image=image, mounts=mounts, names=names, options=cluster.options, copy_files=copy_files
@@ -74,13 +77,15 @@ async def create_workload(
 async def write_pod_data(
     cluster: Cluster, workload: Workload, spec: InstanceSpec, image: PodImage, secrets: SecretReader
 ) -> None:
-    """Write the Secret and the ConfigMap that an instance's pod refers to."""
+    """Write the Secret and the ConfigMap that an instance's pod refers to, and the NetworkPolicy of a task."""
     data = await _resolve_data(cluster, spec, image, secrets)
     metadata = build_dependent_metadata(workload.controller)
     if data.secret:
         await cluster.apply_owned(data.build_secret(metadata))
     if data.config:
         await cluster.apply_owned(data.build_config_map(metadata))
+    if workload.is_task:
+        await cluster.apply_owned(build_task_policy(metadata, spec, cluster.names))
     fault_injection.crash_if_fault_armed("kubernetes.secret.applied")
 
 

@@ -1,10 +1,10 @@
 """Logs of pods, read through the API server."""
 
 from collections.abc import AsyncGenerator, AsyncIterator
-from contextlib import aclosing
+from contextlib import aclosing, suppress
 from datetime import UTC, datetime
 
-from iarnet.errors import ProviderRefused
+from iarnet.errors import NotFound, ProviderRefused
 from iarnet.models.instance import LogLine, LogQuery
 from iarnet.providers.kubernetes.api_errors import PermissionMissing
 from iarnet.providers.kubernetes.client import KubernetesClient
@@ -35,6 +35,17 @@ async def stream_logs(
     async with aclosing(_read_run(client, pod, container, instance, query)) as lines:
         async for line in lines:
             yield line
+
+
+async def stream_task_logs(
+    client: KubernetesClient, pod: Object, instance: str, query: LogQuery
+) -> AsyncGenerator[LogLine, None]:
+    """Stream only what a task has written. The log of an evicted or deleted pod is empty."""
+    with suppress(NotFound):
+        async with aclosing(stream_logs(client, pod, instance, query)) as lines:
+            async for line in lines:
+                if line.time:  # otherwise it is the kubelet's notice that the log is gone
+                    yield line
 
 
 def get_container_status(pod: Object, container: str = CONTAINER_NAME) -> Object:

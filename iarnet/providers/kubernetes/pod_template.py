@@ -10,6 +10,7 @@ from iarnet.models.component import HEALTH_CHECK_HOST, HealthCheck
 from iarnet.models.instance import InstanceSpec, PortBinding
 from iarnet.models.pod_limits import TMPFS_SIZE, find_pod_refusal
 from iarnet.models.volume import build_volume_key
+from iarnet.models.workload import is_task_app
 from iarnet.providers.container_inputs import VolumeMount
 from iarnet.providers.kubernetes.images import PodImage
 from iarnet.providers.kubernetes.kinds import Object
@@ -172,6 +173,8 @@ def _list_memory_directories(spec: InstanceSpec) -> dict[str, str | None]:
 def _build_resources(spec: InstanceSpec, gpu_resource: str) -> Object:
     resources = spec.resources
     fixed = {"memory": resources.memory_bytes, gpu_resource: math.ceil(resources.gpu_millis / 1000)}
+    # The storage of a component is the size of its claims.
+    fixed["ephemeral-storage"] = resources.storage_bytes if is_task_app(spec.app) else 0
     both = {name: str(amount) for name, amount in fixed.items() if amount}
     # As on Docker, the request is the share under contention, and an instance may burst to a full core.
     return {

@@ -9,6 +9,8 @@ from iarnet.config.kubernetes import KubernetesOptions
 from iarnet.errors import (
     Conflict,
     IarnetError,
+    InstanceFailed,
+    InsufficientCapacity,
     NotFound,
     ProviderRefused,
     ProviderUnavailable,
@@ -22,6 +24,7 @@ from iarnet.models.pod_limits import POD_CONTAINER_OPTIONS
 from iarnet.models.provider import ProviderCapabilities, ProviderEvent, ProviderHealth, ProviderInfo, UsageSample
 from iarnet.models.reconciliation import ManagedResource
 from iarnet.models.resources import Capacity
+from iarnet.models.workload import is_task_app
 from iarnet.providers.base import ExecSession, ImageSource, SecretReader
 from iarnet.providers.kubernetes import kinds, launcher
 from iarnet.providers.kubernetes.capacity import CapacityReader, describe_cluster, get_architecture
@@ -34,7 +37,7 @@ from iarnet.providers.kubernetes.exec import open_exec_session
 from iarnet.providers.kubernetes.health import HealthReader
 from iarnet.providers.kubernetes.images import ClusterImages
 from iarnet.providers.kubernetes.inventory import list_resources
-from iarnet.providers.kubernetes.logs import stream_logs
+from iarnet.providers.kubernetes.logs import stream_logs, stream_task_logs
 from iarnet.providers.kubernetes.namespaces import list_retained_objects, remove_namespace
 from iarnet.providers.kubernetes.permission_check import check_access
 from iarnet.providers.kubernetes.pod_template import check_supported, is_probed_by_connection
@@ -42,6 +45,8 @@ from iarnet.providers.kubernetes.probe import PodProber
 from iarnet.providers.kubernetes.readiness import wait_until_ready
 from iarnet.providers.kubernetes.services import NativeServicesMixin, describe_networking
 from iarnet.providers.kubernetes.start_failures import ShellMissing, wait_for_start
+from iarnet.providers.kubernetes.task_results import inspect_task
+from iarnet.providers.kubernetes.task_termination import remove_task, stop_task, withdraw_task
 from iarnet.providers.kubernetes.termination import stop_workload
 from iarnet.providers.kubernetes.traffic_admission import withhold_traffic
 from iarnet.providers.kubernetes.usage import UsageReader
@@ -50,7 +55,11 @@ from iarnet.providers.readiness import build_disappeared_error
 from iarnet.runtime import fault_injection
 
 CAPABILITIES = ProviderCapabilities(
-    app_networks=False, port_inspection=False, self_healing=True, container_options=POD_CONTAINER_OPTIONS
+    disk_limit="native",
+    app_networks=False,
+    port_inspection=False,
+    self_healing=True,
+    container_options=POD_CONTAINER_OPTIONS,
 )
 """The capabilities of every cluster. The rest depends on its options and its nodes."""
 
@@ -84,7 +93,7 @@ class KubernetesProvider(NativeServicesMixin):
         gateway_architecture: str | None = None,
     ) -> None:
         features = {**describe_networking(options), "image_delivery": images.delivery}
-        features["tunnels"] = gateway_architecture is not None
+        features |= {"tunnels": gateway_architecture is not None, "task_idle_timeout_s": options.task_idle_timeout}
         self.info = info.model_copy(update={"capabilities": CAPABILITIES.model_copy(update=features)})
         self.cluster = Cluster(client, owner, options)
         """What the provider shares with its gateway."""
@@ -124,9 +133,12 @@ class KubernetesProvider(NativeServicesMixin):
         """Create or adopt the instance's controller, and wait until its container has started.
 
         A new instance that cannot start is removed again, except for its claims. Raises as `wait_for_start` does too.
+        A task is returned as soon as its pod has a node, so that it can be stopped while its image is being pulled.
         """
         self._validate_spec(spec)
         view = await watch_workloads(self.cluster)
+        if is_task_app(spec.app):
+            return await self._deploy_task(view, spec)
         try:
             return await self._deploy(view, spec, copy_files=True)
         except ShellMissing:
@@ -196,10 +208,11 @@ class KubernetesProvider(NativeServicesMixin):
         return {}
 
     async def stop(self, name: str) -> bool:
-        """Scale the instance's controller to zero, and return whether its container had to be killed."""
+        """Scale the instance's controller to zero, or end a task's pod. Return whether it had to be killed."""
         view = await watch_workloads(self.cluster)
         async with self._lock(name):
-            return await stop_workload(view, self._require_workload(view, name))
+            workload = self._require_workload(view, name)
+            return await (stop_task if workload.is_task else stop_workload)(view, workload)
 
     async def restart(self, name: str) -> Instance:
         """Replace the instance's pod. Its address changes, but Services follow it. A job is only deployed again."""
@@ -218,8 +231,10 @@ class KubernetesProvider(NativeServicesMixin):
 
     async def inspect(self, name: str) -> Instance | None:
         """Return the state of the instance's controller and pod, or None if it is missing or unmanaged."""
-        workload = (await watch_workloads(self.cluster)).get(name)
-        return workload.instance if workload else None
+        view = await watch_workloads(self.cluster)
+        if (workload := view.get(name)) is None:
+            return None
+        return await inspect_task(view, name) if workload.is_task else workload.instance
 
     async def list_instances(self, owner: str, app: str | None = None) -> list[Instance]:
         """List the owner's instances, except misnamed ones."""
@@ -249,8 +264,11 @@ class KubernetesProvider(NativeServicesMixin):
 
     async def logs(self, name: str, query: LogQuery) -> AsyncIterator[LogLine]:
         """Stream the log of the instance's pod, as `kubectl logs` does. An instance without a pod has none."""
-        if pod := self._require_workload(await watch_workloads(self.cluster), name).pod:
-            async with aclosing(stream_logs(self.cluster.client, pod, name, query)) as lines:
+        workload = self._require_workload(await watch_workloads(self.cluster), name)
+        # The node of a lost task may be unreachable.
+        if (pod := workload.pod) and workload.instance.state != "lost":
+            stream = stream_task_logs if workload.is_task else stream_logs
+            async with aclosing(stream(self.cluster.client, pod, name, query)) as lines:
                 async for line in lines:
                     yield line
 
@@ -307,6 +325,27 @@ class KubernetesProvider(NativeServicesMixin):
             raise build_disappeared_error(spec)
         return started.instance.model_copy(update={"notes": notes})
 
+    async def _deploy_task(self, view: WorkloadView, spec: InstanceSpec) -> Instance:
+        """Start a task's Job unless it has ever been started. Only `InsufficientCapacity` removes it again."""
+        try:
+            async with self._lock(spec.name):
+                self._admit_epoch(view, spec.app, spec.epoch)
+                await self._launch(view, spec, view.get(spec.name), copy_files=False)
+            await wait_for_start(view, spec.name, until_scheduled=True)
+        except InsufficientCapacity as error:
+            # This error queues the task again, but the cluster may find room for it until its Job is gone.
+            async with self._lock(spec.name):
+                if (refused := view.get(spec.name)) and not await withdraw_task(view, refused):
+                    raise InstanceFailed(
+                        f"The task started while it was being withdrawn from the cluster: {error.message}",
+                        where=spec.name,
+                        hint="It was stopped. Submit it again, or set retries.",
+                    ) from None
+            raise
+        if (instance := await inspect_task(view, spec.name)) is None:
+            raise build_disappeared_error(spec)
+        return instance
+
     async def _launch(
         self, view: WorkloadView, spec: InstanceSpec, existing: Workload | None, *, copy_files: bool
     ) -> tuple[Collection[str], tuple[str, ...]]:
@@ -341,6 +380,8 @@ class KubernetesProvider(NativeServicesMixin):
                 component=spec.component,
                 hint="Remove it first. A changed component gets a new revision and therefore a new name.",
             )
+        if workload.is_task:
+            return instance.state == "created"
         return not spec.is_completed_by(instance) and (not workload.is_started or instance.state == "exited")
 
     async def _discard(self, view: WorkloadView, spec: InstanceSpec) -> None:
@@ -353,6 +394,8 @@ class KubernetesProvider(NativeServicesMixin):
                     await self._remove_workload(view, workload)
 
     async def _remove_workload(self, view: WorkloadView, workload: Workload) -> bool:
+        if workload.is_task:
+            return await remove_task(view, workload)
         # The controller goes last, so that a retry still waits for the pod before a successor mounts its volumes.
         was_killed = await stop_workload(view, workload)
         fault_injection.crash_if_fault_armed("kubernetes.controller.stopped")

@@ -62,6 +62,8 @@ async def wait_until_ready(
 
 def _meets_condition(spec: InstanceSpec, workload: Workload, condition: DependencyCondition) -> bool:
     instance = workload.instance
+    if instance.state == "lost":
+        raise build_disappeared_error(spec)
     if instance.state != "exited":
         return workload.is_ready if condition == "healthy" else (condition, instance.state) == ("started", "running")
     if instance.exit_code is None:

@@ -45,8 +45,12 @@ class _Problem(NamedTuple):
     settle_s: float = 0.0
 
 
-async def wait_for_start(view: WorkloadView, name: str, replaced_pods: Collection[str] = ()) -> Workload | None:
+async def wait_for_start(
+    view: WorkloadView, name: str, replaced_pods: Collection[str] = (), *, until_scheduled: bool = False
+) -> Workload | None:
     """Wait until the instance's container has started, in a pod whose UID is not among `replaced_pods`.
+
+    With `until_scheduled`, it is enough that the pod has a node.
 
     Returns:
         The workload, which may have exited or been stopped since. None if it was removed.
@@ -70,7 +74,8 @@ async def wait_for_start(view: WorkloadView, name: str, replaced_pods: Collectio
         if current.run_id[0] in replaced_pods:
             return False, diagnosis.find_creation_problem(current)
         problem = diagnosis.find_problem(current)
-        return problem is None and current.instance.state != "pending", problem
+        is_scheduled = until_scheduled and current.pod is not None and "nodeName" in current.pod["spec"]
+        return problem is None and (is_scheduled or current.instance.state != "pending"), problem
 
     try:
         async with asyncio.timeout(START_TIMEOUT_S):
@@ -114,6 +119,8 @@ class _Diagnosis:
 
     def find_problem(self, workload: Workload) -> _Problem | None:
         pod = workload.pod
+        if workload.is_task and workload.instance.state != "pending":
+            return _find_container_problem(workload, pod) if pod and workload.instance.state == "exited" else None
         if pod is None or is_terminating(pod):
             return self.find_creation_problem(workload)
         if is_finished(pod) and pod["status"].get("reason") not in (None, "Evicted", "Terminated"):

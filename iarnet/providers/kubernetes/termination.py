@@ -24,7 +24,6 @@ async def stop_workload(view: WorkloadView, workload: Workload) -> bool:
     if workload.is_job and workload.instance.state == "exited":
         return False
     running = {pod["metadata"]["uid"] for pod in workload.pods if "running" in _get_state(pod)}
-    grace_period_s = controller["spec"]["template"]["spec"]["terminationGracePeriodSeconds"]
     was_killed = False
     # A pod's exit code is visible only between its last status and its deletion, so every change is needed.
     with view.pods.subscribe() as changes:
@@ -33,7 +32,7 @@ async def stop_workload(view: WorkloadView, workload: Workload) -> bool:
             with suppress(NotFound):
                 await view.cluster.client.patch(get_kind(controller), metadata["namespace"], metadata["name"], patch)
         with suppress(TimeoutError):
-            async with asyncio.timeout(grace_period_s + _CONFIRMATION_TIMEOUT_S):
+            async with asyncio.timeout(get_stop_timeout_s(controller)):
                 while running or _list_active_pods(view, controller):
                     change = await anext(changes)
                     uid, exited = change.object["metadata"]["uid"], _get_state(change.object).get("terminated", {})
@@ -42,14 +41,23 @@ async def stop_workload(view: WorkloadView, workload: Workload) -> bool:
                         was_killed = exited.get("exitCode") == _KILLED_STATUS and exited.get("reason") != "OOMKilled"
     # A stateless pod on a lost node does no harm, and Kubernetes removes it when the node returns or is deleted.
     if (active := _list_active_pods(view, controller)) and controller["kind"] != "Deployment":
-        raise StopUnconfirmed(
-            f"{workload.identity.name} may still run: node {active[0]['spec'].get('nodeName')} has not "
-            "confirmed its stop.",
-            where=f"provider {view.cluster.provider_id}",
-            component=workload.identity.component,
-            hint=f"Restore the node, or delete it if it is lost. See `{format_describe_command(active[0])}`.",
-        )
+        raise build_unconfirmed_error(view, workload, active[0])
     return was_killed
+
+
+def get_stop_timeout_s(controller: Object) -> float:
+    """Return the time within which the kubelet must confirm that a pod of the controller has stopped."""
+    return float(controller["spec"]["template"]["spec"]["terminationGracePeriodSeconds"] + _CONFIRMATION_TIMEOUT_S)
+
+
+def build_unconfirmed_error(view: WorkloadView, workload: Workload, pod: Object) -> StopUnconfirmed:
+    """Return the error for a pod whose node has not reported its stop."""
+    return StopUnconfirmed(
+        f"{workload.identity.name} may still run: node {pod['spec'].get('nodeName')} has not confirmed its stop.",
+        where=f"provider {view.cluster.provider_id}",
+        component=workload.identity.component,
+        hint=f"Restore the node, or delete it if it is lost. See `{format_describe_command(pod)}`.",
+    )
 
 
 def _list_active_pods(view: WorkloadView, controller: Object) -> list[Object]:

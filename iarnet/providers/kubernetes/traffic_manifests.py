@@ -170,6 +170,17 @@ class TrafficManifests:
         return {"apiVersion": kind.api_version, "kind": kind.name, "metadata": metadata, **body}
 
 
+def build_task_policy(metadata: Object, spec: InstanceSpec, names: KubernetesNames) -> Object:
+    """Build the NetworkPolicy of a task's pod. It admits only the owner's tasks, and does not restrict egress."""
+    policy = {
+        "podSelector": {"matchLabels": names.selector(spec.app, instance=spec.name)},
+        "policyTypes": ["Ingress"],
+        "ingress": [{"from": [{"podSelector": {"matchLabels": names.selector(spec.app)}}]}],
+    }
+    kind = kinds.NETWORK_POLICY
+    return {"apiVersion": kind.api_version, "kind": kind.name, "metadata": metadata, "spec": policy}
+
+
 def find_domain_service(domain: Domain, services: Sequence[Service]) -> Service | None:
     """Return the service that a domain leads to, or None if its component does not serve that port."""
     own = (s for s in services if s.component == domain.component and s.protocol in HTTP_PROTOCOLS)
