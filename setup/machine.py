@@ -4,6 +4,7 @@ Every command uses what is already installed, adds only what is missing and can 
 """
 
 import argparse
+import platform
 import sys
 from concurrent.futures import ThreadPoolExecutor
 
@@ -11,6 +12,7 @@ import conda_programs
 import console
 import engine
 import go_programs
+import guests
 import images
 import packages
 from paths import exclusive_lock, print_progress
@@ -25,6 +27,8 @@ def main() -> None:
     commands.add_parser("host", help="print the engine's DOCKER_HOST value")
     commands.add_parser("cluster", help="install the programs that `make cluster` needs")
     commands.add_parser("kubernetes", help="install the programs of the test cluster, and print where they are")
+    guest = commands.add_parser("guest", help="install QEMU, build a disk image for it, and print where it is")
+    guest.add_argument("name", choices=guests.NAMES)
     for name in go_programs.PROGRAMS:
         commands.add_parser(name, help=f"build {name} for the tests, and print where it is")
     for name in conda_programs.VERSIONS:
@@ -37,6 +41,9 @@ def main() -> None:
     arguments = parser.parse_args()
     if arguments.command == "host":
         print(_running_host())
+        return
+    if arguments.command == "guest":
+        print(guests.ensure_guest(arguments.name))
         return
     if arguments.command in go_programs.PROGRAMS:
         print(
@@ -68,6 +75,8 @@ def main() -> None:
             packages.require_programs(packages.FOR_TESTS, packages.EXTRA_PATH)
             for name in go_programs.PROGRAMS if arguments.all else ["pebble"]:
                 go_programs.ensure_programs(name)
+        if arguments.all and platform.machine() == "x86_64":
+            guests.ensure_guest("minimal")
         images.ensure_images(host, every=arguments.all, toolchains=arguments.toolchains)
         if download:
             download.result()

@@ -32,6 +32,13 @@ FOR_TESTS = {
     "chromium": "chromium",
     "/usr/share/fonts/opentype/noto/NotoSansCJK-Regular.ttc": "fonts-noto-cjk",
 }
+FOR_VIRTUAL_MACHINES = {
+    "qemu-system-x86_64": "qemu-system-x86",
+    "qemu-img": "qemu-utils",
+    "busybox": "busybox-static",
+    "syslinux": "syslinux",
+    "mcopy": "mtools",
+}
 # Debian installs these programs outside PATH.
 EXTRA_PATH = "/usr/sbin:/usr/lib/cni:/usr/lib/postgresql/15/bin"
 

@@ -7,6 +7,7 @@ from typing import Any
 
 from iarnet.cli.output import ConsoleOutput, replace_control_characters
 from iarnet.cli.task_client import TaskEvent
+from iarnet.models.listen_address import ALL_INTERFACES
 from iarnet.models.quantity import format_size
 from iarnet.models.task import Task
 
@@ -61,6 +62,8 @@ class TaskPrinter:
                 self._reported_attempts.add((task.id, attempt.number))
                 note = f"{prefix}Attempt {attempt.number} of {task.spec.retries + 1}: {attempt.error.message}"
                 self._output.print_note(note, style="yellow")
+        if ports := format_ports(task):
+            self._output.print_note(f"{prefix}Published ports: {ports}")
         # The elements of an array wait for the same reason, which is printed once.
         if task.message and task.message != self._message:
             self._message = task.message
@@ -70,6 +73,12 @@ class TaskPrinter:
 def compute_start_offset(line: dict[str, Any]) -> int:
     """Return the offset at which a `TaskLogLine` begins, which is that of the line before it."""
     return int(line["offset"]) - len(line["text"].encode(errors="replace")) - 1
+
+
+def format_ports(task: Task) -> str:
+    """Return the ports that a running task publishes, as in `0.0.0.0:29999 -> 80`, or ""."""
+    ports = task.active_attempt.ports if task.active_attempt else ()
+    return ", ".join(f"{port.host_ip or ALL_INTERFACES}:{port.host_port} -> {port.port}" for port in ports)
 
 
 def format_task_label(task: Task) -> str:

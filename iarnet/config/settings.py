@@ -164,6 +164,11 @@ class Settings(Value):
         return self.data_dir / "address"
 
     @property
+    def vm_image_dir(self) -> Path:
+        """The directory of the disk images that tasks select by name."""
+        return self.tasks.vm.image_dir or self.data_dir / "vm-images"
+
+    @property
     def grpc_address_file(self) -> Path:
         """The file in which a running node stores the `host:port` of its `CodeAnalysisService`."""
         return self.data_dir / "grpc_address"

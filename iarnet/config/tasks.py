@@ -1,5 +1,7 @@
 """Settings for tasks."""
 
+from typing import Literal
+
 from pydantic import Field
 
 from iarnet.config.sections import FilePath
@@ -27,6 +29,38 @@ class ProcessTaskSettings(Value):
         "and otherwise in the data directory",
     )
     bubblewrap: str = Field(default="bwrap", description="name or path of the program that creates sandboxes")
+
+
+class VmTaskSettings(Value):
+    """The provider that runs tasks in virtual machines on this machine."""
+
+    enabled: bool = Field(default=True, description="run virtual machines on this machine, if QEMU is installed")
+    binary: str = Field(default="qemu-system-x86_64", description="name or path of QEMU's system emulator")
+    accelerator: Literal["auto", "kvm", "tcg"] = Field(
+        default="auto", description="`kvm`, `tcg` for emulation, or `auto` for KVM if a probe shows that it works"
+    )
+    network: bool = Field(
+        default=False,
+        description="let a guest open connections, including to this machine's loopback interface",
+    )
+    image_dir: FilePath | None = Field(
+        default=None,
+        description="directory of the disk images that tasks select by name; by default `vm-images` "
+        "in the data directory",
+    )
+    max_image_bytes: SizeBytes = Field(
+        default=10 * GIB, ge=MIB, alias="max_image_size", description="largest disk image that is downloaded"
+    )
+    download_timeout_s: Seconds = Field(
+        default=1800.0, ge=1, le=86400, alias="download_timeout", description="time limit of a disk image's download"
+    )
+    boot_timeout_s: Seconds = Field(
+        default=300.0,
+        ge=0,
+        le=86400,
+        alias="boot_timeout",
+        description="time in which a guest must start cloud-init, unless its task sets its own; 0 means none",
+    )
 
 
 class TaskSettings(Value):
@@ -78,6 +112,7 @@ class TaskSettings(Value):
         description="time after which a finished task is removed with its log and files",
     )
     process: ProcessTaskSettings = ProcessTaskSettings()
+    vm: VmTaskSettings = VmTaskSettings()
 
     @property
     def file_limits(self) -> FileLimits:

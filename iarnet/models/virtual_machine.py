@@ -31,7 +31,7 @@ class VmOptions(Value):
         cloud_init: User data for cloud-init, either a `#cloud-config` document or a script. It is stored with the
             task in plain text, and applied before the task's command runs.
         boot_timeout_s: The time within which cloud-init must start in the guest. Zero means no limit, which a guest
-            without cloud-init needs, and null selects `vm.boot_timeout`.
+            without cloud-init needs, and null selects `tasks.vm.boot_timeout`.
     """
 
     cloud_init: Annotated[

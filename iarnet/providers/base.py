@@ -35,6 +35,9 @@ LOCAL_PROVIDER_ID = "local-docker"
 LOCAL_PROCESS_ID = "local-process"
 """ID of the provider of processes on the node's own machine."""
 
+LOCAL_VM_ID = "local-vm"
+"""ID of the provider of virtual machines on the node's own machine."""
+
 LOCAL_CLUSTER_ID = "local-kubernetes"
 """ID of the Kubernetes provider for the node's own cluster."""
 

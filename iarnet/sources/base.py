@@ -152,3 +152,6 @@ class Downloader(Protocol):
             SourceError: A download failed or exceeds a limit.
         """
         ...
+
+    async def download_file(self, url: str, target: IO[bytes]) -> None:
+        """Write one file, whose checksum the caller must verify. Raises as `download`."""

@@ -43,6 +43,8 @@ class SourceDownloader:
         timeout_s: Timeout of one file's download.
         ca_bundle: CA certificates for HTTPS, instead of the system's.
         proxy: HTTP proxy. It resolves hostnames, so it also decides which hosts they may resolve to.
+        max_bytes_setting: The setting that an error names for `max_bytes`.
+        timeout_setting: The setting that an error names for `timeout_s`.
     """
 
     create_store: Callable[[Path], SourceStore]
@@ -52,6 +54,8 @@ class SourceDownloader:
     timeout_s: float = 300.0
     ca_bundle: Path | None = None
     proxy: str | None = None
+    max_bytes_setting: str = "git.max_bytes"
+    timeout_setting: str = "git.timeout_s"
 
     async def download(self, sources: Sequence[RemoteSource], target: IO[bytes], *, mtime: float) -> None:
         """Write a tar archive with source number N in directory `N`. See `Downloader`."""
@@ -67,6 +71,10 @@ class SourceDownloader:
                     message = f"ADD {source.label}: {error.message}"
                     raise type(error)(message, where=error.where, hint=error.hint) from error
 
+    async def download_file(self, url: str, target: IO[bytes]) -> None:
+        """Write one file, whose checksum the caller must verify. See `Downloader`."""
+        await self._fetch_with_timeout(self._parse_url(url, has_checksum=True), target, 0, has_checksum=True)
+
     async def _add_repository(self, source: RemoteSource, archive: tarfile.TarFile, into: tarfile.TarInfo) -> None:
         url, _, fragment = source.url.partition("#")
         ref, _, subdir = fragment.partition(":")
@@ -79,7 +87,7 @@ class SourceDownloader:
                 raise _checksum_error(commit)
             snapshot = await store.fetch(_REPOSITORY_NAME, git, commit)
             async for chunk in store.archive(_REPOSITORY_NAME, snapshot.tree, subdir.strip("/") or "."):
-                await self._write(tree, chunk, archive)
+                await self._write(tree, chunk, archive.offset)
             await asyncio.to_thread(_copy_members, tree, archive, into)
 
     async def _add_file(self, source: RemoteSource, archive: tarfile.TarFile, into: tarfile.TarInfo) -> None:
@@ -90,7 +98,7 @@ class SourceDownloader:
         name = posixpath.basename(url.path.rstrip("/")).replace("\0", "")
         info = tarfile.TarInfo(f"{into.name}/{name if name.strip('.') else '__unnamed__'}")
         with tempfile.TemporaryFile() as file:
-            headers = await self._fetch_with_timeout(url, file, archive, has_checksum=bool(expected))
+            headers = await self._fetch_with_timeout(url, file, archive.offset, has_checksum=bool(expected))
             # The mode and the modification time are those that Docker gives a download.
             info.size, info.mode, info.mtime = file.tell(), 0o600, into.mtime
             with suppress(ValueError):
@@ -104,35 +112,33 @@ class SourceDownloader:
             await asyncio.to_thread(archive.addfile, info, file)
 
     async def _fetch_with_timeout(
-        self, url: httpx.URL, file: IO[bytes], archive: tarfile.TarFile, *, has_checksum: bool
+        self, url: httpx.URL, file: IO[bytes], used_bytes: int, *, has_checksum: bool
     ) -> httpx.Headers:
         """Write the body to `file` and return the headers. Each redirect is checked like the first URL."""
         try:
             async with asyncio.timeout(self.timeout_s):
                 for _ in range(_MAX_REDIRECTS + 1):
-                    response = await self._get(url, file, archive)
+                    response = await self._get(url, file, used_bytes)
                     if not response.has_redirect_location:
                         return _require_success(response).headers
                     url = self._parse_url(response.headers["Location"], has_checksum=has_checksum, base=url)
         except TimeoutError:
-            hint = "Check the network, or raise git.timeout_s."
+            hint = f"Check the network, or raise {self.timeout_setting}."
             raise SourceError(f"The download timed out after {self.timeout_s:g} s.", hint=hint) from None
         except httpx.HTTPError as error:
             hint = "Check the URL, git.proxy and git.ca_bundle."
             raise SourceError(f"The download failed: {error or type(error).__name__}", hint=hint) from error
         raise InvalidUrl(f"The server redirects more than {_MAX_REDIRECTS} times.", hint="Use the final URL.")
 
-    async def _get(self, url: httpx.URL, file: IO[bytes], archive: tarfile.TarFile) -> httpx.Response:
+    async def _get(self, url: httpx.URL, file: IO[bytes], used_bytes: int) -> httpx.Response:
         """Send one request to an address that was checked, so that a second DNS answer can't change the host."""
         *others, last = await self._resolve(url)
         for address in others:
             with suppress(httpx.ConnectError, httpx.ConnectTimeout):
-                return await self._get_from(address, url, file, archive)
-        return await self._get_from(last, url, file, archive)
+                return await self._get_from(address, url, file, used_bytes)
+        return await self._get_from(last, url, file, used_bytes)
 
-    async def _get_from(
-        self, address: str, url: httpx.URL, file: IO[bytes], archive: tarfile.TarFile
-    ) -> httpx.Response:
+    async def _get_from(self, address: str, url: httpx.URL, file: IO[bytes], used_bytes: int) -> httpx.Response:
         trust = await asyncio.to_thread(ssl.create_default_context, cafile=self.ca_bundle)
         timeout = httpx.Timeout(None, connect=_CONNECT_TIMEOUT_S)
         headers = {"Host": url.netloc.decode(), "Accept-Encoding": "identity"}
@@ -143,7 +149,7 @@ class SourceDownloader:
         ):
             if response.is_success:
                 async for chunk in response.aiter_raw():
-                    await self._write(file, chunk, archive)
+                    await self._write(file, chunk, used_bytes)
             return response
 
     async def _resolve(self, url: httpx.URL) -> tuple[str, ...]:
@@ -170,10 +176,10 @@ class SourceDownloader:
             )
         return url
 
-    async def _write(self, file: IO[bytes], chunk: bytes, archive: tarfile.TarFile) -> None:
-        if archive.offset + file.tell() + len(chunk) > self.max_bytes:
+    async def _write(self, file: IO[bytes], chunk: bytes, used_bytes: int) -> None:
+        if used_bytes + file.tell() + len(chunk) > self.max_bytes:
             raise SourceTooLarge(
-                f"The downloads of the build are larger than {self.max_bytes:,} bytes.", hint="Raise git.max_bytes."
+                f"The downloads are larger than {self.max_bytes:,} bytes.", hint=f"Raise {self.max_bytes_setting}."
             )
         await asyncio.to_thread(file.write, chunk)
 

@@ -138,14 +138,16 @@ def instance_spec(harness: ProviderHarness, component: str = "web", **changes: A
     return InstanceSpec(**(defaults | getattr(harness, "spec_defaults", {}) | changes))
 
 
-async def eventually(condition: Callable[[], Awaitable[bool]], description: str) -> None:
+async def eventually(
+    condition: Callable[[], Awaitable[bool]], description: str, timeout_s: float = TIMEOUT_S
+) -> None:
     """Poll until the condition holds; fail with its description on timeout."""
     try:
-        async with asyncio.timeout(TIMEOUT_S):
+        async with asyncio.timeout(timeout_s):
             while not await condition():  # noqa: ASYNC110 - there is no event to wait for
                 await asyncio.sleep(0.02)
     except TimeoutError:
-        raise AssertionError(f"not within {TIMEOUT_S:g} s: {description}") from None
+        raise AssertionError(f"not within {timeout_s:g} s: {description}") from None
 
 
 class MemoryHarness:

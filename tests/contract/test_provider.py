@@ -33,6 +33,7 @@ from iarnet.providers.capabilities import require_disk_measurement, require_task
 from iarnet.providers.exec_result import collect_exec_result
 from iarnet.providers.kubernetes.provider import CAPABILITIES
 from iarnet.providers.process.provider import PROCESS_CAPABILITIES
+from iarnet.providers.qemu.provider import QEMU_CAPABILITIES
 from tests.archives import DIRECTORY, pack_files, unpack_files
 from tests.contract.core_provider import CORE_CAPABILITIES
 from tests.contract.docker_engine import engine_url
@@ -50,6 +51,8 @@ from tests.contract.provider_harness import (
     eventually,
     instance_spec,
 )
+from tests.contract.qemu_harness import qemu_harness
+from tests.guests import needs_x86
 from tests.hypothesis_settings import DEEP
 
 HTTP = HealthCheck(type="http", port=PORT, timeout_s=TIMEOUT_S)
@@ -66,6 +69,7 @@ PLATFORM_FEATURES = dict.fromkeys(("image_transfer", "volume_sizes"), True)
 LIMITED_HARNESSES = {
     "core": dict(CORE_CAPABILITIES) | PLATFORM_FEATURES,
     "process": dict(PROCESS_CAPABILITIES) | dict.fromkeys(PLATFORM_FEATURES, False),
+    "qemu": dict(QEMU_CAPABILITIES) | dict.fromkeys(PLATFORM_FEATURES, False),
     # The test cluster has no Metrics API, and its ports are published by Services rather than by instances.
     "kubernetes": dict(CAPABILITIES) | dict.fromkeys((*PLATFORM_FEATURES, "usage", "publish_ports"), False),
 }
@@ -83,8 +87,9 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
     if all_transports:
         params += [pytest.param(transport, marks=[*marks, pytest.mark.search]) for transport in ("tls", "ssh")]
     required = [name for mark in metafunc.definition.iter_markers("requires") for name in mark.args]
+    slow_marks = {"kubernetes": [*marks, pytest.mark.slow], "qemu": [needs_x86, pytest.mark.slow]}
     params += [
-        pytest.param(id, marks=[*marks, pytest.mark.slow] if id == "kubernetes" else [])
+        pytest.param(id, marks=slow_marks.get(id, []))
         for id, supported in LIMITED_HARNESSES.items()
         if all(supported[name] and supported[name] not in ("none", "native") for name in required)
     ]
@@ -121,6 +126,10 @@ async def harness(
     if request.param == "process":
         async with process_harness() as on_host:
             yield cast(ProviderHarness, on_host)
+        return
+    if request.param == "qemu":
+        async with qemu_harness() as in_guests:
+            yield cast(ProviderHarness, in_guests)
         return
     if request.param == "kubernetes":
         async with kubernetes_harness(request.getfixturevalue("kube")) as on_cluster:
@@ -709,7 +718,8 @@ async def test_usage_covers_only_running_instances(harness: ProviderHarness) -> 
     await harness.exit_instance(ended.name, 0)
     (sample,) = await harness.provider.usage(harness.owner)
     assert sample.instance == running.name
-    assert 0 < sample.memory_bytes <= 64 << 20
+    limit = instance_spec(harness).resources.memory_bytes + getattr(harness, "memory_overhead_bytes", 0)
+    assert 0 < sample.memory_bytes <= limit
     assert await harness.provider.usage("nobody") == []
 
 
@@ -739,7 +749,7 @@ async def _until_ready(harness: ProviderHarness, name: str) -> None:
     async def ready() -> bool:
         return (await harness.provider.probe(name, HTTP)).ready
 
-    await eventually(ready, f"{name} is ready")
+    await eventually(ready, f"{name} is ready", getattr(harness, "start_timeout_s", TIMEOUT_S))
 
 
 async def _until_not_ready(harness: ProviderHarness, name: str) -> None:

@@ -3,14 +3,15 @@
 import asyncio
 import platform
 from collections.abc import Awaitable, Callable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 from iarnet.config.settings import Settings
 from iarnet.models.provider import ProviderInfo, ProviderType
-from iarnet.providers.base import LOCAL_PROCESS_ID, Provider, SecretReader
+from iarnet.providers.base import LOCAL_PROCESS_ID, LOCAL_VM_ID, Provider, SecretReader
 from iarnet.providers.docker.engine_info import parse_architecture
 from workers.process import node_mode
+from workers.wiring.analysis import create_downloader
 
 
 @dataclass(frozen=True)
@@ -43,12 +44,34 @@ def list_host_candidates(
         directory = settings.data_dir / "processes"
         return ProcessProvider(info, directory, owner, secrets, options, detect_isolation(options))
 
+    def create_vm_provider(info: ProviderInfo) -> Provider:
+        from iarnet.providers.qemu.installation import find_programs
+
+        vm = settings.tasks.vm
+        find_programs(vm.binary)  # most machines have none, and need not import the rest
+        from iarnet.providers.qemu.factory import create_qemu_provider
+
+        downloader = replace(
+            create_downloader(settings),
+            max_bytes=vm.max_image_bytes,
+            max_bytes_setting="tasks.vm.max_image_size",
+            timeout_s=vm.download_timeout_s,
+            timeout_setting="tasks.vm.download_timeout",
+        )
+        return create_qemu_provider(info, settings, owner, secrets, downloader)
+
     return [
         HostProviderCandidate(
             describe_host_provider(settings, LOCAL_PROCESS_ID, "process", "Processes on this machine"),
             "tasks.process.enabled",
             settings.tasks.process.enabled,
             lambda info: asyncio.to_thread(create_process_provider, info),
+        ),
+        HostProviderCandidate(
+            describe_host_provider(settings, LOCAL_VM_ID, "qemu", "Virtual machines on this machine"),
+            "tasks.vm.enabled",
+            settings.tasks.vm.enabled,
+            lambda info: asyncio.to_thread(create_vm_provider, info),
         ),
     ]
 

@@ -17,6 +17,7 @@ from iarnet.cli.task_run import (
     submit_detached,
 )
 from iarnet.cli.variables import parse_assignments, read_env_files
+from iarnet.cli.vm_options import BootTimeoutOption, CloudInitOption, PublishOption, parse_vm_options
 from iarnet.errors import InvalidInput
 
 _Text = str | None
@@ -53,6 +54,9 @@ def run_task(
     entrypoint: Annotated[_Text, typer.Option(metavar="PROGRAM", help="Replace the image's entrypoint.")] = None,
     workdir: Annotated[_Text, typer.Option("--workdir", "-w", metavar="DIR", help="Working directory.")] = None,
     user: Annotated[_Text, typer.Option("--user", "-u", metavar="USER", help="User in the container.")] = None,
+    cloud_init: CloudInitOption = None,
+    publish: PublishOption = None,
+    boot_timeout: BootTimeoutOption = None,
     timeout: Annotated[
         _Text,
         typer.Option(metavar="DURATION", help="Time limit of each attempt; 0 for none. Defaults to tasks.timeout."),
@@ -111,6 +115,7 @@ def run_task(
             {"entrypoint": None if entrypoint is None else [entrypoint] if entrypoint else []},
             {"env": read_env_files(session, env_files or ()) | parse_assignments(env or (), "--env")},
             {"secrets": parse_assignments(secrets or (), "--secret")},
+            parse_vm_options(session, cloud_init, publish or (), boot_timeout),
             parse_quantity_options(cpu=cpu, memory=memory, storage=storage, gpu=gpu),
             parse_quantity_options(timeout=timeout, stop_grace_period=stop_grace_period),
         )

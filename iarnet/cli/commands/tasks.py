@@ -12,7 +12,7 @@ from iarnet.cli.arguments import DetachOption, YesOption, confirm_action
 from iarnet.cli.output import colorize_status, to_single_line
 from iarnet.cli.session import CliSession, get_session
 from iarnet.cli.task_client import TaskClient, TaskEvent
-from iarnet.cli.task_output import TaskPrinter, compute_start_offset, format_task_label
+from iarnet.cli.task_output import TaskPrinter, compute_start_offset, format_ports, format_task_label
 from iarnet.cli.task_run import (
     DetachTasksOption,
     IdempotencyKeyOption,
@@ -212,6 +212,7 @@ def _list_facts(task: Task) -> Iterator[tuple[str, str]]:
         yield from (("Error", f"{task.error.message}  [{task.error.code}]"), ("Hint", task.error.hint))
     yield "Exit code", "" if task.exit_code is None else str(task.exit_code)
     yield from (("Type", spec.type), ("Runs", format_workload(spec, None)), ("Limits", _format_limits(spec)))
+    yield "Ports", format_ports(task)
     yield "Timeout", f"{spec.timeout_s:g}s" if spec.timeout_s else "none"
     yield from (("Retries", str(spec.retries)), ("Priority", str(spec.priority)))
     yield "Depends on", ", ".join(task.dependencies)

@@ -23,6 +23,7 @@ from iarnet.cli.doctor.docker import check_docker
 from iarnet.cli.doctor.kubernetes import check_cluster, check_mode
 from iarnet.cli.doctor.ports import check_ports
 from iarnet.cli.doctor.result import CHECK_TIMEOUT_S, DoctorCheckContext, DoctorCheckResult
+from iarnet.cli.doctor.virtual_machines import check_virtual_machines
 from iarnet.config.sections import parse_address
 from iarnet.config.sources import mask_secrets
 from iarnet.errors import InvalidConfig, PrerequisiteMissing
@@ -44,6 +45,7 @@ def run_doctor_checks(machine: DoctorCheckContext) -> Iterator[DoctorCheckResult
     yield from _check_analyzer(machine)
     yield from check_docker(machine)
     yield from check_cluster(machine)
+    yield from check_virtual_machines(machine)
     yield from check_ports(machine)
     yield _check_disk(machine)
     yield _check_memory(machine)

@@ -34,11 +34,13 @@ class Launch(Value):
         argv: The command line, which every user of the machine can read.
         env: The complete environment.
         files: Content that the program reads from a file descriptor, whose number replaces the key in `argv`.
+        descriptors: Open files that the program inherits under the same numbers. Starting it closes them here.
         uid: The user and group ID to run as, with the supplementary `groups`. Null keeps the node's.
         cgroups: The cgroup directories to join. `oom_file` counts their OOM kills.
         rlimits: Resource limits by their names in `resource`, such as `RLIMIT_DATA`.
         measured_memory_bytes: Unless zero, the program is killed when its processes together use more.
         wrapper_depth: How many generations of processes only wrap the program, and so get no SIGTERM.
+        startup_timeout_s: Unless zero, the program is killed if `startup_file` still holds only zeros by then.
         log_bytes: The size of a log segment. The last two are kept.
     """
 
@@ -46,6 +48,7 @@ class Launch(Value):
     env: dict[str, str] = {}
     cwd: str = "/"
     files: dict[str, str] = {}
+    descriptors: tuple[int, ...] = ()
     uid: int | None = None
     groups: tuple[int, ...] = ()
     cgroups: tuple[str, ...] = ()
@@ -54,6 +57,8 @@ class Launch(Value):
     nice: int = 0
     measured_memory_bytes: int = 0
     wrapper_depth: int = 0
+    startup_file: str = ""
+    startup_timeout_s: float = 0.0
     grace_period_s: float = DEFAULT_STOP_GRACE_PERIOD_S
     log_bytes: int = 10 * MIB
 
@@ -72,6 +77,7 @@ class ProgramExit(Value):
     exit_code: int
     oom_killed: bool = False
     is_forced: bool = False
+    is_startup_timed_out: bool = False
     message: str = ""
 
 
@@ -96,29 +102,35 @@ class SupervisedProgram:
         Raises:
             ProviderRefused: The supervisor failed.
         """
-        for name in (supervisor.START_FILE, supervisor.EXIT_FILE, self._control.name):
-            (self.directory / name).unlink(missing_ok=True)
-        os.mkfifo(self._control, 0o600)
-        # Opened here and inherited, so that the supervisor counts as alive from its first instant.
-        control = os.open(self._control, os.O_RDWR)
+        inherited = [*launch.descriptors]
         try:
+            self.forget_run()
+            os.mkfifo(self._control, 0o600)
+            # Opened here and inherited, so that the supervisor counts as alive from its first instant.
+            inherited.append(control := os.open(self._control, os.O_RDWR))
             result = subprocess.run(
                 [sys.executable, "-I", "-S", supervisor.__file__, str(self.directory.absolute()), str(control)],
                 input=launch.model_dump_json().encode(),
                 stdout=subprocess.DEVNULL,
                 stderr=subprocess.PIPE,
                 env={},
-                pass_fds=[control],
+                pass_fds=inherited,
                 start_new_session=True,
                 timeout=_START_TIMEOUT_S,
                 check=False,
             )
         finally:
-            os.close(control)
+            for each in inherited:
+                os.close(each)
         if result.returncode:
             problem = result.stderr.decode(errors="replace").strip().rpartition("\n")[2]
             hint = "Check the machine's free memory and disk space."
             raise ProviderRefused(f"The supervisor did not start: {problem}", where=self.directory.name, hint=hint)
+
+    def forget_run(self) -> None:
+        """Delete the start and the result of a previous run."""
+        for name in (supervisor.START_FILE, supervisor.EXIT_FILE, self._control.name):
+            (self.directory / name).unlink(missing_ok=True)
 
     def is_supervised(self) -> bool:
         """Return whether the supervisor is alive."""

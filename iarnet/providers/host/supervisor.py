@@ -103,7 +103,7 @@ class _Supervisor:
         return self._result | {"exit_code": code}
 
     def _spawn(self) -> "subprocess.Popen[bytes]":
-        launch, files = self._launch, []
+        launch, files = self._launch, [*self._launch["descriptors"]]
         argv = list(launch["argv"])
         for placeholder, content in launch["files"].items():
             files.append(os.memfd_create("iarnet"))
@@ -151,7 +151,8 @@ class _Supervisor:
 
     def _wait(self, pid: int) -> int:
         """Copy the output and obey the limits until the program exits. Return its exit code as a shell would."""
-        measure_at = 0.0
+        measure_at, startup_s = 0.0, self._launch["startup_timeout_s"]
+        start_by = time.monotonic() + startup_s if startup_s else None
         while True:
             timeout_s = _TICK_S if self._kill_at is None else _STOP_TICK_S
             ready = select.select([self._control, self._wakeup, *self._streams], [], [], timeout_s)[0]
@@ -165,6 +166,9 @@ class _Supervisor:
                     code = os.waitstatus_to_exitcode(child[1])
                     return code if code >= 0 else 128 - code
             self._continue_stop()
+            if start_by and time.monotonic() > start_by:
+                start_by = None
+                self._check_startup()
             if self._launch["measured_memory_bytes"] and time.monotonic() > measure_at:
                 measure_at = time.monotonic() + _TICK_S
                 self._check_memory()
@@ -189,6 +193,13 @@ class _Supervisor:
         if time.monotonic() >= self._kill_at:
             self._result["is_forced"] = True
             _signal_kill()
+
+    def _check_startup(self) -> None:
+        with suppress(OSError), open(self._launch["startup_file"], "rb") as file:
+            if any(file.read(4096)):
+                return
+        self._result["is_startup_timed_out"] = True
+        _signal_kill()
 
     def _check_memory(self) -> None:
         if sum(map(_measure_memory, _list_descendants())) > self._launch["measured_memory_bytes"]:

@@ -1,0 +1,1 @@
+"""Virtual machines on the node's own machine, run by QEMU (decision 0143)."""
