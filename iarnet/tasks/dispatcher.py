@@ -67,6 +67,7 @@ class TaskDispatcher:
         is_repeated = last is not None and now < last.until + _MAX_PAUSE_S
         duration_s = min(2 * last.duration_s, _MAX_PAUSE_S) if last and is_repeated else _MIN_PAUSE_S
         self._pauses[provider_id] = _Pause(reason, duration_s, now + duration_s)
+        log.info("provider paused for tasks", provider=provider_id, duration_s=duration_s, problem=reason)
 
     def resume_provider(self, provider_id: str) -> None:
         """Note that a task has freed capacity on a provider."""

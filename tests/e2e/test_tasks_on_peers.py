@@ -198,7 +198,7 @@ def test_owner_locks_a_borrower_out_and_evicts_its_tasks(nodes: Nodes) -> None:
     assert get_task(borrower, id)["state"] == "running"
 
     (lease,) = list_leases(owner)
-    owner.ok("leases", "evict", lease["id"])
+    owner.ok("leases", "evict", lease["id"], "--yes")
     assert wait_for_end(borrower, id)["state"] in ("failed", "lost")  # depending on whether it saw the exit
     (later,) = submit(borrower, describe_script("true", **_place("node1")))
     until(lambda: "evicted" in get_task(borrower, later)["message"], "the next task waits", 90)
