@@ -7,7 +7,7 @@ from temporalio import activity
 from temporalio.client import Client
 from temporalio.service import RPCError
 
-from activities.options import SHARED_TASK_QUEUE, WORKFLOW_TASK_TIMEOUT
+from activities.options import SHARED_TASK_QUEUE
 from iarnet.errors import NotFound, ProviderUnavailable, Unauthorized
 from iarnet.models.access import ACTOR_MEMO_KEY
 from iarnet.models.task import RunTaskRequest, SubmitTaskInput, Task, TaskNotice, TaskResult
@@ -17,6 +17,9 @@ from iarnet.tasks.service import TaskService
 # Rare, because a hundred tasks may run at once, and a request to stop arrives through the store.
 _HEARTBEAT_INTERVAL_S = 10.0
 _RPC_TIMEOUT = timedelta(seconds=30)
+# Longer than that of other workflows. An array starts dozens at once, and on a busy machine, workflow tasks that time
+# out are repeated faster than they complete. In return, a crash can delay a task's next step by this long.
+_WORKFLOW_TASK_TIMEOUT = timedelta(seconds=30)
 
 
 class TemporalTaskWorkflows:
@@ -36,7 +39,7 @@ class TemporalTaskWorkflows:
                 start_signal="changed",
                 start_signal_args=[notice],
                 static_summary=f"run the {task.spec.type} task {task.spec.name or task.id}",
-                task_timeout=WORKFLOW_TASK_TIMEOUT,
+                task_timeout=_WORKFLOW_TASK_TIMEOUT,
                 memo={ACTOR_MEMO_KEY: task.actor},
                 rpc_timeout=_RPC_TIMEOUT,
             )
