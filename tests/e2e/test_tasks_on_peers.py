@@ -2,7 +2,7 @@
 
 import subprocess
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from itertools import accumulate
 from pathlib import Path
@@ -21,6 +21,13 @@ _TASK_MIB = 16
 _ENGINE_MIB = 20 * _TASK_MIB
 # `wait` uses no CPU, and unlike a foreground command, it is interrupted by the signal.
 _WAIT_FOR_SIGNAL = 'trap "echo done; exit $CODE" USR1; trap "exit 143" TERM; echo ready; sleep 100000 & wait'
+
+
+class Event(NamedTuple):
+    """The `start` or `die` event of a task's container."""
+
+    action: str
+    task_id: str
 
 
 class Nodes(NamedTuple):
@@ -71,10 +78,9 @@ def nodes(network: Nodes) -> Iterator[Nodes]:
 
 def test_task_behind_nat_runs_once_although_both_nodes_are_killed(nodes: Nodes, tmp_path: Path) -> None:
     submitter, owner = nodes.node1, nodes.node3
-    with record_events(nodes, tmp_path) as events:
+    with record_events(nodes, tmp_path) as read_events:
         (submitter.directory / "faults" / "task.started").touch()
-        spec = describe_waiting_task(on="node3", code=7)
-        (id,) = submit(submitter, spec)
+        (id,) = submit(submitter, describe_waiting_task(on="node3", code=7))
         until(lambda: submitter.is_dead, "the submitter crashes before it has recorded the start", 120)
         start_nodes(submitter)
         wait_for_output(submitter, id, "ready")
@@ -90,45 +96,50 @@ def test_task_behind_nat_runs_once_although_both_nodes_are_killed(nodes: Nodes, 
         until(lambda: not get_reserved_mib(owner), "the owner frees the capacity by itself", 120)
         start_nodes(submitter)
         task = wait_for_end(submitter, id)
+        wait_until_clean(nodes)
 
     assert (task["state"], task["exit_code"], len(task["attempts"])) == ("failed", 7, 1)
     assert read_output(submitter, id) == ["ready", "done"]
-    assert events == [[], [], [("start", id), ("die", id)]]
-    wait_until_clean(nodes)
+    assert read_events() == [[], [], [Event("start", id), Event("die", id)]]
 
 
 @pytest.mark.timeout(900)  # a hundred containers start and stop, possibly beside other tests
 def test_hundred_tasks_from_three_nodes_share_capacity_for_sixty(nodes: Nodes, tmp_path: Path) -> None:
+    ready: set[str] = set()
+
     def count_running() -> list[int]:
-        return [len(node.list_containers(TASK_APP)) for node in nodes]
+        return [count_concurrent(engine)[-1] for engine in read_events()]
 
     def count_states() -> Counter[str]:
-        tasks = (task for node in nodes for task in list_tasks(node) if task["id"] in ids)
+        tasks = (task for node in nodes for task in list_tasks(node) if task["id"] in submitters)
         return Counter(task["state"] for task in tasks if task["state"] != "queued" or _says_why(task))
 
-    def count_ready() -> int:
-        running = [(node, t["id"]) for node in nodes for t in list_tasks(node) if t["state"] == "running"]
-        return sum("ready" in read_output(node, id) for node, id in running)
+    def wait_for_signal_handlers() -> None:
+        for id in list_started(read_events()):
+            if id not in ready:
+                wait_for_output(submitters[id], id, "ready")
+                ready.add(id)
 
-    with record_events(nodes, tmp_path) as events:
+    with record_events(nodes, tmp_path) as read_events:
         # `node3` leaves half of its engine to the others, who compete for it.
         shares = zip(nodes, (50, 40, 10), strict=True)
-        ids = {id for node, count in shares for id in submit(node, describe_waiting_task(count=count))}
+        submitters = {id: node for node, count in shares for id in submit(node, describe_waiting_task(count=count))}
         until(lambda: count_running() == [20, 20, 20], "all engines are full", 300)
+        wait_for_signal_handlers()
         until(lambda: count_states() == {"running": 60, "queued": 40}, "60 tasks run and 40 say why they wait", 120)
-        until(lambda: count_ready() == 60, "all programs have installed their signal handler", 120)
-        assert count_running() == [20, 20, 20]
+        assert len(ready) == len(list_started(read_events())) == 60
 
         release_tasks(*nodes)
-        until(lambda: count_states() == {"succeeded": 60, "running": 40}, "the other 40 run", 300)
-        until(lambda: count_ready() == 40, "all programs have installed their signal handler", 120)
+        until(lambda: len(list_started(read_events())) >= 100, "the other 40 start", 300)
+        wait_for_signal_handlers()
+        until(lambda: count_states() == {"succeeded": 60, "running": 40}, "the first 60 have succeeded", 120)
         release_tasks(*nodes)
-        until(lambda: count_states() == {"succeeded": 100}, "all tasks succeed", 300)
+        until(lambda: count_running() == [0, 0, 0], "all containers have exited", 120)
+        until(lambda: count_states() == {"succeeded": 100}, "all tasks have succeeded", 120)
+        wait_until_clean(nodes)
 
-    assert sorted(id for engine in events for action, id in engine if action == "start") == sorted(ids)
-    peaks = [max(accumulate(1 if action == "start" else -1 for action, _ in engine)) for engine in events]
-    assert peaks == [20, 20, 20]
-    wait_until_clean(nodes)
+    assert sorted(list_started(read_events())) == sorted(submitters)
+    assert [max(count_concurrent(engine)) for engine in read_events()] == [20, 20, 20]
 
 
 def test_owner_starts_its_large_task_before_the_small_ones_of_a_borrower(nodes: Nodes) -> None:
@@ -251,15 +262,15 @@ def wait_until_clean(nodes: Nodes) -> None:
 
 
 @contextmanager
-def record_events(nodes: Sequence[ClusterNode], directory: Path) -> Iterator[list[list[tuple[str, str]]]]:
-    """Yield a list that, after the block, has each engine's `start` and `die` events with the IDs of their tasks."""
+def record_events(nodes: Sequence[ClusterNode], directory: Path) -> Iterator[Callable[[], list[list[Event]]]]:
+    """Follow the engines' own event streams during the block. Yield a function that returns each one's events."""
     filters = [f"--filter={each}" for each in (f"label=iarnet.app={TASK_APP}", "event=start", "event=die")]
     template = '--format={{.TimeNano}} {{.Action}} {{index .Actor.Attributes "iarnet.component"}}'
     files = [directory / f"{node.name}.events" for node in nodes]
-    events: list[list[tuple[str, str]]] = []
 
-    def read_events(file: Path) -> list[tuple[str, str]]:
-        return [(words[1], words[2]) for words in map(str.split, sorted(file.read_text().splitlines()))]
+    def read_events() -> list[list[Event]]:
+        complete_lines = (sorted(file.read_text().split("\n")[:-1]) for file in files)
+        return [[Event(*line.split()[1:]) for line in lines] for lines in complete_lines]
 
     with ExitStack() as stack:
         for node, file in zip(nodes, files, strict=True):
@@ -267,9 +278,17 @@ def record_events(nodes: Sequence[ClusterNode], directory: Path) -> Iterator[lis
             argv = ["docker", "--host", node.engine.url, "events", f"--since={since}", template, *filters]
             stream = stack.enter_context(subprocess.Popen(argv, stdout=stack.enter_context(file.open("w"))))
             stack.callback(stream.kill)
-        yield events
-        until(lambda: all(len(e) == 2 * len({id for _, id in e}) for e in map(read_events, files)), "one exit each")
-        events += map(read_events, files)
+        yield read_events
+
+
+def list_started(engines: Sequence[Sequence[Event]]) -> list[str]:
+    """Return the ID of the task for each start on any engine."""
+    return [event.task_id for events in engines for event in events if event.action == "start"]
+
+
+def count_concurrent(events: Sequence[Event]) -> list[int]:
+    """Return how many containers ran on an engine at first and after each event."""
+    return list(accumulate((1 if event.action == "start" else -1 for event in events), initial=0))
 
 
 def _place(provider_id: str, mib: int = _TASK_MIB) -> dict[str, Any]:

@@ -6,6 +6,7 @@ from temporalio.client import Client
 
 from activities.tasks import TaskActivities, TemporalTaskWorkflows
 from iarnet.config.settings import Settings
+from iarnet.config.tasks import TaskSettings
 from iarnet.network.base import PeerCalls
 from iarnet.providers.base import ImageSource, Providers
 from iarnet.providers.peer.reservations import PeerReservations
@@ -36,18 +37,8 @@ class NodeTasks:
         owner: str,
         clock: Clock,
     ) -> None:
-        tasks = settings.tasks
-        policy = TaskPolicy(
-            node=settings.node_name,
-            owner=owner,
-            shares_store=settings.shares_store,
-            max_concurrent=tasks.max_concurrent,
-            timeout_s=tasks.timeout_s,
-            cleanup=tasks.cleanup,
-            max_log_bytes=tasks.max_log_bytes,
-            file_limits=tasks.file_limits,
-            max_file_storage_bytes=tasks.max_file_storage_bytes,
-            retention_s=tasks.retention_s,
+        policy = create_task_policy(
+            settings.tasks, node=settings.node_name, owner=owner, shares_store=settings.shares_store
         )
         dispatcher = TaskDispatcher(store, TemporalTaskWorkflows(client), PeerReservations(calls), policy)
         accounting.on_release = dispatcher.wake
@@ -60,3 +51,19 @@ class NodeTasks:
     async def run(self) -> None:
         """Dispatch and maintain tasks until cancelled."""
         await asyncio.gather(self.service.dispatcher.run(), self.service.run_maintenance())
+
+
+def create_task_policy(tasks: TaskSettings, *, node: str, owner: str, shares_store: bool) -> TaskPolicy:
+    """Return a node's policy from its settings."""
+    return TaskPolicy(
+        node=node,
+        owner=owner,
+        shares_store=shares_store,
+        max_concurrent=tasks.max_concurrent,
+        timeout_s=tasks.timeout_s,
+        cleanup=tasks.cleanup,
+        max_log_bytes=tasks.max_log_bytes,
+        file_limits=tasks.file_limits,
+        max_file_storage_bytes=tasks.max_file_storage_bytes,
+        retention_s=tasks.retention_s,
+    )

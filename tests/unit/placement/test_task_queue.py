@@ -34,6 +34,12 @@ def build_provider(id: str, mib: int, reserved_mib: int = 0) -> ProviderState:
     return state.model_copy(update={"capacity": capacity})
 
 
+def build_peer(id: str, *, limit_mib: int, share_mib: int, remote_id: str = "local-docker") -> ProviderState:
+    state, limit = build_provider(id, share_mib), build_provider(id, limit_mib).capacity.total
+    info = state.info.model_copy(update={"node_id": id, "remote_id": remote_id, "peer_limit": limit})
+    return state.model_copy(update={"info": info})
+
+
 def list_providers(queued: list[Task], active: list[Task], *states: ProviderState) -> list[str]:
     chosen = {each.task_id: each.provider_id for each in plan_dispatch(queued, active, states, 100)}
     return [chosen[task.id] for task in queued]
@@ -83,6 +89,35 @@ def test_task_that_can_never_fit_is_refused_with_the_nearest_fit() -> None:
     assert "at most 100Mi of memory" in refusal.value.hint
     with pytest.raises(InsufficientCapacity, match="none runs workloads of type vm"):
         require_possible_fit(build_spec(type="vm"), states)
+
+
+def test_peer_is_judged_by_its_limit_and_not_by_its_last_share() -> None:
+    states = [build_peer("peer", limit_mib=100, share_mib=0)]
+    require_possible_fit(build_spec(100), states)
+    with pytest.raises(InsufficientCapacity, match="nearest fit is peer"):
+        require_possible_fit(build_spec(101), states)
+    assert list_providers(build_tasks(build_spec(50, count=3)), [], *states) == ["peer", "peer", ""]
+
+
+def test_refused_task_lets_a_smaller_one_ask_unless_its_own_node_is_in_its_way() -> None:
+    queued = build_tasks(build_spec(80), build_spec(90), build_spec(10))
+    refusals = [ProviderRefusal("peer", "It is full.", queued[0].spec.resources.to_resources())]
+    for share_mib, expected in ((50, ["", "", "peer"]), (80, ["", "", ""])):
+        states = [build_peer("peer", limit_mib=100, share_mib=share_mib)]
+        assert [each.provider_id for each in plan_dispatch(queued, [], states, 9, refusals)] == expected
+
+
+def test_task_awaits_a_provider_that_borrowed_tasks_fill_but_not_one_that_applications_fill() -> None:
+    queued, states = build_tasks(build_spec(80)), [build_provider("p", 100, 50)]
+    assert plan_dispatch(queued, [], states, 9, (), {"p": Resources(memory_bytes=50 * MIB)})[0].awaited == {"p"}
+    assert plan_dispatch(queued, [], states, 9)[0].awaited == set()
+
+
+def test_scope_of_adopted_applications_runs_no_task() -> None:
+    states = [build_peer("peer", limit_mib=100, share_mib=100, remote_id="local-docker@origin")]
+    assert list_providers(build_tasks(build_spec()), [], *states) == [""]
+    with pytest.raises(InsufficientCapacity):
+        require_possible_fit(build_spec(), states)
 
 
 def test_cycle_is_refused_with_its_path() -> None:
