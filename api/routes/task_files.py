@@ -38,6 +38,25 @@ class TaskFileList(Value):
     files: list[TaskFile]
 
 
+class TaskFileLimits(Value):
+    """The most that the inputs of one task may hold, and likewise its outputs. Directories count as files."""
+
+    max_bytes: int
+    max_files: int
+
+
+@router.get(
+    "/task-uploads/limits",
+    operation_id="getTaskFileLimits",
+    summary="Get the limits on files",
+    responses=error_responses(Conflict),
+    dependencies=[require("task.read", "task")],
+)
+async def get_task_file_limits(tasks: TasksDep) -> TaskFileLimits:
+    """Return the limits, so that a client need not send what would be refused."""
+    return TaskFileLimits(**tasks.policy.file_limits._asdict())
+
+
 @router.post(
     "/task-uploads",
     operation_id="uploadTaskInput",

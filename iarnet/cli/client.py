@@ -2,11 +2,11 @@
 
 import json
 import ssl
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import IO, TYPE_CHECKING, Any
 from urllib.parse import quote, urlsplit
 
 import httpx
@@ -19,6 +19,8 @@ if TYPE_CHECKING:
 _CONNECT_TIMEOUT_S, _READ_TIMEOUT_S = 5.0, 60.0
 # A live stream sends a keep-alive comment every 15 seconds.
 _STREAM_TIMEOUT_S = 45.0
+# The node responds to an upload once it has stored all of it.
+_UPLOAD_TIMEOUT_S = 900.0
 
 
 @dataclass(frozen=True)
@@ -36,6 +38,17 @@ class ApiClient:
     def download(self, *path: str, **query: Any) -> bytes:
         """Send a GET request and return the body as it is."""
         return self._send("GET", path, query).content
+
+    def download_to(self, file: IO[bytes], *path: str, **query: Any) -> None:
+        """Send a GET request and write the body to a file as it arrives."""
+        with self._stream("GET", path, query, _READ_TIMEOUT_S) as response:
+            file.writelines(response.iter_bytes())
+
+    def upload(self, *path: str, content: Iterable[bytes], **query: Any) -> Any:
+        """Send a POST request with a streamed binary body and return the decoded JSON."""
+        with self._stream("POST", path, query, _UPLOAD_TIMEOUT_S, content) as response:
+            response.read()
+            return _decode_json(response)
 
     def post(self, *path: str, body: Any = None, within_s: float = _READ_TIMEOUT_S) -> Any:
         """Send a POST request and return the decoded JSON, waiting up to `within_s` seconds."""
@@ -55,15 +68,8 @@ class ApiClient:
 
     def follow(self, *path: str, **query: Any) -> Iterator[tuple[str, Any]]:
         """Yield server-sent events as `(name, data)` until the stream ends."""
-        with self._client(_STREAM_TIMEOUT_S) as client:
-            try:
-                with client.stream("GET", _api_path(path), params=_drop_none(query)) as response:
-                    if response.is_error:
-                        response.read()
-                    _raise_for_error(response)
-                    yield from _parse_events(response.iter_lines())
-            except httpx.TransportError as error:
-                raise self._unreachable(error) from error
+        with self._stream("GET", path, query, _STREAM_TIMEOUT_S) as response:
+            yield from _parse_events(response.iter_lines())
 
     @contextmanager
     def open_websocket(self, *path: str, body: Any) -> Iterator["ClientConnection"]:
@@ -84,6 +90,25 @@ class ApiClient:
         ) as connection:
             connection.send(json.dumps(body))
             yield connection
+
+    @contextmanager
+    def _stream(
+        self,
+        method: str,
+        path: tuple[str, ...],
+        query: dict[str, Any],
+        within_s: float,
+        content: Iterable[bytes] | None = None,
+    ) -> Iterator[httpx.Response]:
+        with self._client(within_s) as client:
+            try:
+                with client.stream(method, _api_path(path), params=_drop_none(query), content=content) as response:
+                    if response.is_error:
+                        response.read()
+                    _raise_for_error(response)
+                    yield response
+            except httpx.TransportError as error:
+                raise self._unreachable(error) from error
 
     def _call(
         self,

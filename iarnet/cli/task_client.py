@@ -6,7 +6,7 @@ from dataclasses import replace
 from functools import partial
 from queue import Empty, Queue, SimpleQueue
 from threading import Thread
-from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
+from typing import IO, TYPE_CHECKING, Any, NamedTuple, TypeVar
 
 from iarnet.cli.session import CliSession
 from iarnet.cli.task_fields import SpecFields
@@ -69,6 +69,15 @@ class TaskClient:
             found = self._repeat(lambda client: client.get("tasks", task_id, wait_s=_WAIT_S), hint)
             if found["finished_at"]:
                 return Task.model_validate(found, extra="ignore")
+
+    def download(self, task_id: str, path: str, file: IO[bytes]) -> None:
+        """Write one of a task's output files to `file`, or without `path`, the archive of all."""
+
+        def read(client: "ApiClient") -> None:
+            file.truncate(file.seek(0))
+            client.download_to(file, "tasks", task_id, "download", path=path or None)
+
+        self._repeat(read, f"Run `iarnet tasks download {task_id}` later.")
 
     def follow(self, task_ids: Sequence[str], after: int = 0) -> Iterator[TaskEvent]:
         """Yield the events of tasks until all have finished. Each line after the offset `after` arrives once."""

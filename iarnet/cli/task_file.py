@@ -3,6 +3,7 @@
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from difflib import get_close_matches
+from pathlib import Path
 from typing import Any
 
 import yaml
@@ -11,6 +12,7 @@ from pydantic import BaseModel, ValidationError
 from iarnet.analysis.declarations.yaml_tree import YamlNode, parse_yaml
 from iarnet.cli.session import CliSession
 from iarnet.cli.task_fields import QUANTITIES, SpecFields, merge_fields, parse_quantity, render_template
+from iarnet.cli.task_transfer import resolve_local_path, upload_input
 from iarnet.cli.variables import STDIN, read_text
 from iarnet.errors import InvalidComponent, InvalidInput, NotFound
 from iarnet.models.quantity import format_milli_units, format_size, parse_size
@@ -25,7 +27,7 @@ _TEXT_KEYS = {"name", "image", "command", "entrypoint", "env", "secrets", "user"
 
 
 def read_task_file(session: CliSession, path: str) -> list[SpecFields]:
-    """Read the specs in a task file, or in standard input if `path` is `-`.
+    """Read the specs in a task file, or in standard input if `path` is `-`, and upload their inputs.
 
     Raises:
         InvalidInput: The file is unreadable or invalid. The error names the line.
@@ -35,13 +37,14 @@ def read_task_file(session: CliSession, path: str) -> list[SpecFields]:
         listed = _read_mapping(root, "The file", {"tasks"}).get("tasks")
         if listed is None or not (nodes := listed.items("tasks")):
             raise root.error("The file has no `tasks`.")
-        return [_read_task(session, node) for node in nodes]
+        base = session.cwd if path == STDIN else resolve_local_path(session, path).parent
+        return [_read_task(session, node, base) for node in nodes]
 
 
 def read_template_file(session: CliSession, path: str) -> dict[str, Any]:
     """Read a template file, and return the body of the request that stores it. Raises `InvalidInput`."""
     with _open_yaml(session, path) as root:
-        entries = _read_mapping(root, "The template", _SPEC_KEYS | {"description", "parameters"})
+        entries = _read_mapping(root, "The template", (_SPEC_KEYS - {"inputs"}) | {"description", "parameters"})
         spec = _convert_spec(entries)
         _validate(TaskSpec, spec, root)
         body: dict[str, Any] = {"spec": spec}
@@ -87,11 +90,28 @@ def _read_mapping(node: YamlNode, label: str, keys: set[str]) -> dict[str, YamlN
     return entries
 
 
-def _read_task(session: CliSession, node: YamlNode) -> SpecFields:
+def _read_task(session: CliSession, node: YamlNode, base: Path) -> SpecFields:
     entries = _read_mapping(node, "A task", _SPEC_KEYS | {"template", "parameters"})
     spec = merge_fields(_render_base(session, entries), _convert_spec(entries))
+    if "inputs" in entries:
+        spec["inputs"] = [_read_input(session, each, base) for each in entries["inputs"].items("inputs")]
     _validate(TaskSpec, spec, node)
     return spec
+
+
+def _read_input(session: CliSession, node: YamlNode, base: Path) -> SpecFields:
+    is_mapping = isinstance(node.value, dict)
+    entries = _read_mapping(node, "An input", {"path", "task", "name"}) if is_mapping else {"path": node}
+    given = {key: each.text(key) for key, each in entries.items()}
+    if ("path" in given) == ("task" in given):
+        raise node.error("An input needs either `path` or `task`.")
+    if "task" in given:
+        return given | ({"name": ""} if given.get("name") == "." else {})
+    try:
+        return upload_input(session, resolve_local_path(session, given["path"], base), given.get("name", ""))
+    except InvalidInput as error:
+        error.where = node.where
+        raise
 
 
 def _render_base(session: CliSession, entries: Mapping[str, YamlNode]) -> SpecFields:

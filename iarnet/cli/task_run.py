@@ -4,6 +4,7 @@ import os
 import signal
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
+from pathlib import Path
 from secrets import token_hex
 from threading import Event, Thread
 from typing import Annotated, NoReturn
@@ -15,7 +16,8 @@ from iarnet.cli.session import CliSession
 from iarnet.cli.task_client import TaskClient
 from iarnet.cli.task_fields import SpecFields
 from iarnet.cli.task_output import TaskPrinter, print_failures
-from iarnet.errors import IarnetError
+from iarnet.cli.task_transfer import create_output_directory
+from iarnet.errors import IarnetError, InvalidInput
 from iarnet.models.task import Task
 
 _MAX_EXIT_CODE = 255
@@ -25,6 +27,9 @@ IdempotencyKeyOption = Annotated[
     typer.Option(metavar="KEY", help="Repeating the command with this key attaches to the first one's tasks."),
 ]
 DetachTasksOption = Annotated[bool, typer.Option("--detach", "-d", help="Print the task IDs and return at once.")]
+OutputOption = Annotated[
+    str | None, typer.Option("--output", metavar="DIR", help="Download the output files into this directory.")
+]
 
 
 @contextmanager
@@ -35,6 +40,14 @@ def reserve_exit_codes(session: CliSession) -> Iterator[None]:
     except IarnetError as error:
         session.output.print_error(error)
         raise typer.Exit(exit_codes.EXIT_TASK_ERROR) from error
+
+
+def prepare_output(session: CliSession, output: str | None, *, detach: bool) -> Path | None:
+    """Create the directory of `--output`, if it is given. Raises `InvalidInput`."""
+    if output is not None and detach:
+        hint = "Use --keep-outputs or `outputs: true`, and later `iarnet tasks download ID`."
+        raise InvalidInput("--output needs to wait for the task, and --detach does not.", where="--output", hint=hint)
+    return None if output is None else create_output_directory(session, output)
 
 
 def submit_detached(session: CliSession, specs: Sequence[SpecFields], key: str | None) -> None:

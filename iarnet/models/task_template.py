@@ -39,6 +39,8 @@ class TaskTemplateDefinition(Value):
             raise ValueError(f"a template can have at most {_MAX_PARAMETERS} parameters")
         if self.spec.depends_on:
             raise ValueError("depends_on does not apply to a template")
+        if self.spec.inputs:
+            raise ValueError("inputs do not apply to a template, because they expire")
         return self
 
     def list_parameters(self) -> dict[str, str | None]:

@@ -1,5 +1,6 @@
 """State transitions of a task, and the instance and lease of its attempts."""
 
+import re
 from datetime import datetime
 
 from iarnet.models.component import EnvVar
@@ -11,6 +12,10 @@ from iarnet.models.task import Task, TaskAttempt, TaskError, TaskOutcome, TaskOu
 from iarnet.models.workload import TASK_APP, TASK_EPOCH, build_task_instance_name
 
 STOPPED = TaskError(code="Cancelled", message="The task was stopped.")
+
+_APPLICATION_ADVICE = re.compile(
+    r"iarnet (retry|deploy|stop|status) |--set |\b(component|deploy|deployment|repository)\b", re.I
+)
 
 
 def begin_attempt(task: Task, provider_id: str, now: datetime) -> Task:
@@ -53,6 +58,15 @@ def record_exit(task: Task, instance: Instance) -> Task:
         code, hint = "OutOfMemory", f"Request more than {format_size(task.spec.resources.memory_bytes)} of memory."
     message = f"The task {instance.exit_description}" + (f": {instance.message}" if instance.message else ".")
     return decide_attempt(task, "failed", TaskError(code=code, message=message, where=instance.name, hint=hint))
+
+
+def adapt_error(task: Task, error: TaskError) -> TaskError:
+    """Reword a provider's error, which takes the task for a component of an application."""
+    hint = "Correct the task or choose another provider, and submit it again."
+    message = re.sub(rf"^{task.id} (?=[a-z])", "The task ", error.message)
+    return error.model_copy(
+        update={"message": message, "hint": hint if _APPLICATION_ADVICE.search(error.hint) else error.hint}
+    )
 
 
 def awaits_outputs(task: Task) -> bool:

@@ -809,7 +809,7 @@ class TaskLogRepository(Protocol):
     """Storage of the output of tasks."""
 
     async def append(self, task_id: str, lines: Sequence[TaskLogLine], max_bytes: int) -> None:
-        """Add lines, and drop those that are more than `max_bytes` before the end."""
+        """Add lines, and keep at most the last `max_bytes`, in about `max_bytes / 40` lines or fewer."""
 
     async def read(self, task_id: str, after: int, limit: int) -> list[TaskLogLine]:
         """Return the first lines whose offset is greater than `after`."""

@@ -8,11 +8,16 @@ from iarnet.models.task import TaskLogLine
 from iarnet.store.database import Database
 from iarnet.store.tables import task_logs
 
+# A row costs far more than a short line, so the number of lines is limited too, to one for this many bytes.
+_BYTES_PER_LINE = 40
+_COUNT_INTERVAL_BYTES = 32 * 1024
+
 _log = task_logs.c
 _OF_TASK = _log.task_id == bindparam("id")
 _LINES = select(_log.line).where(_OF_TASK).limit(bindparam("count"))
 _AFTER = _LINES.where(_log.end_offset > bindparam("after")).order_by(_log.end_offset)
 _TAIL = _LINES.order_by(_log.end_offset.desc())
+_NTH_LAST = select(_log.end_offset).where(_OF_TASK).order_by(_log.end_offset.desc()).offset(bindparam("n")).limit(1)
 _PRUNE = delete(task_logs).where(_OF_TASK, _log.end_offset <= bindparam("until"))
 
 
@@ -28,7 +33,12 @@ class SqlTaskLogRepository:
 
         def work(connection: Connection) -> None:
             connection.execute(task_logs.insert(), rows)
-            if (until := lines[-1].offset - max_bytes) > 0:
+            start, end = lines[0].offset - len(lines[0].text) - 1, lines[-1].offset
+            until = end - max_bytes
+            if start // _COUNT_INTERVAL_BYTES < end // _COUNT_INTERVAL_BYTES > 0:
+                parameters = {"id": task_id, "n": max_bytes // _BYTES_PER_LINE}
+                until = max(until, connection.execute(_NTH_LAST, parameters).scalar() or 0)
+            if until > 0:
                 connection.execute(_PRUNE, {"id": task_id, "until": until})
 
         if rows:

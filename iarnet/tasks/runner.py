@@ -26,13 +26,11 @@ from iarnet.errors import (
 from iarnet.models.instance import Instance, InstanceSpec
 from iarnet.models.peer_workloads import MAX_NETWORK_SIZE
 from iarnet.models.provider import ProviderState
-from iarnet.models.quantity import format_size
 from iarnet.models.task import Task, TaskError, TaskOutcome
 from iarnet.models.workload import TASK_EPOCH
 from iarnet.planning import task_lifecycle as lifecycle
 from iarnet.providers.base import ImageSource, Provider, Providers
 from iarnet.providers.capabilities import (
-    get_disk_measurement,
     get_image_store,
     require_task_files,
     select_image_source,
@@ -41,6 +39,7 @@ from iarnet.runtime import fault_injection
 from iarnet.secrets.base import SecretStore
 from iarnet.store.base import Clock, Store
 from iarnet.tasks.base import TaskPolicy
+from iarnet.tasks.disk_limit import check_disk_usage, watch_disk_usage
 from iarnet.tasks.dispatcher import TaskDispatcher
 from iarnet.tasks.files import TaskFileService
 from iarnet.tasks.janitor import TaskJanitor
@@ -51,7 +50,6 @@ T = TypeVar("T")
 _TICK_S = 0.5
 _REATTACH_DELAY_S = 0.05
 _INSPECTION_INTERVAL_S = 10.0
-_DISK_INTERVAL_S = 2.0
 # A peer is not trusted to let a task end: it could keep failing calls, or keep its log open.
 _PEER_FAILURE_LIMIT_S = 30.0
 _PEER_LOG_LIMIT_S = 120.0
@@ -131,7 +129,7 @@ class TaskRunner:
             is_locked_out = provider.info.node_id and isinstance(error, Forbidden)
             if is_locked_out or (error.retryable and task.state == "running"):
                 raise
-            task = await self._decide(task, ("failed", self._describe_error(error)))
+            task = await self._decide(task, ("failed", lifecycle.adapt_error(task, self._describe_error(error))))
         fault_injection.crash_if_fault_armed("task.decided")
         if lifecycle.awaits_outputs(task):
             task = await self._collect_outputs(task, provider)
@@ -223,8 +221,8 @@ class TaskRunner:
             message = f"The instance disappeared from {provider.info.id} before its result was known{cause}."
             hint = "Set retries to have such a task run again."
             return await self._decide(task, ("lost", TaskError(code="InstanceLost", message=message, hint=hint)))
-        if not attempt.outcome and (verdict := await self._check_disk(task, provider)):
-            await self._decide(task, verdict)
+        if not attempt.outcome and (excess := await check_disk_usage(task, provider)):
+            await self._decide(task, ("failed", excess))
         return await self.store.tasks.update(task.id, lambda current: lifecycle.record_exit(current, instance))
 
     async def _follow(self, task: Task, provider: Provider) -> Instance | None:
@@ -253,22 +251,27 @@ class TaskRunner:
 
     async def _enforce_limits(self, task: Task, provider: Provider) -> None:
         """Stop the instance once it is to stop, has timed out or exceeds its disk limit."""
-        measure_at = 0.0
-        while not task.attempts[-1].outcome:
-            await asyncio.sleep(_TICK_S)
-            task = await self.store.tasks.get(task.id)
-            if task.message:  # of an outage that is over
-                await self.store.tasks.update(task.id, lambda current: current.model_copy(update={"message": ""}))
-            verdict = self._check_deadline(task)
-            if not verdict and time.monotonic() >= measure_at:
-                verdict = await self._check_disk(task, provider)
-                measure_at = time.monotonic() + _DISK_INTERVAL_S
-            if verdict:
-                instance = await provider.inspect(task.attempts[-1].instance)
-                if not _is_alive(instance):  # it has ended by itself, possibly while this node was down
-                    return
-                task = await self._decide(task, verdict)
+        if not task.attempts[-1].outcome:
+            verdict = await self._wait_for_verdict(task, provider)
+            if not _is_alive(await provider.inspect(task.attempts[-1].instance)):
+                return  # it has ended by itself, possibly while this node was down
+            await self._decide(task, verdict)
         await provider.stop(task.attempts[-1].instance)
+
+    async def _wait_for_verdict(self, task: Task, provider: Provider) -> _Verdict:
+        # A slow measurement must not delay a timeout or a request to stop.
+        disk = asyncio.create_task(watch_disk_usage(task, provider))
+        try:
+            while not (await asyncio.wait([disk], timeout=_TICK_S))[0]:
+                task = await self.store.tasks.get(task.id)
+                if task.message:  # of an outage that is over
+                    await self.store.tasks.update(task.id, lambda current: current.model_copy(update={"message": ""}))
+                if verdict := self._check_deadline(task):
+                    return verdict
+            return "failed", disk.result()
+        finally:
+            disk.cancel()
+            await asyncio.gather(disk, return_exceptions=True)
 
     def _check_deadline(self, task: Task) -> _Verdict | None:
         if task.is_stop_requested:
@@ -278,14 +281,6 @@ class TaskRunner:
             return None
         message, hint = f"The task did not finish within {limit:g} s.", "Set a longer timeout, or 0 for none."
         return "timed_out", TaskError(code="TimedOut", message=message, where="timeout_s", hint=hint)
-
-    async def _check_disk(self, task: Task, provider: Provider) -> _Verdict | None:
-        limit, disks = task.spec.resources.storage_bytes, get_disk_measurement(provider)
-        if not (limit and disks) or (used := await disks.measure_disk(task.attempts[-1].instance)) <= limit:
-            return None
-        message = f"The task wrote {format_size(used)}, which exceeds its disk limit of {format_size(limit)}."
-        where, hint = "resources.storage_bytes", "Request more disk space."
-        return "failed", TaskError(code="DiskLimitExceeded", message=message, where=where, hint=hint)
 
     async def _collect_outputs(self, task: Task, provider: Provider) -> Task:
         try:

@@ -2,6 +2,7 @@
 
 import os
 from collections.abc import Iterator
+from pathlib import Path
 from typing import Any
 
 import httpx
@@ -9,9 +10,11 @@ import pytest
 
 from tests.archives import pack_files, unpack_files
 from tests.e2e.harness import NodeProcess, run_node
-from tests.e2e.tasks import MIB, describe_script, submit, upload, wait_for_end
+from tests.e2e.tasks import IMAGE, MIB, describe_script, submit, upload, wait_for_end
 
 pytestmark = [pytest.mark.e2e, pytest.mark.docker]
+
+_HOW_TO = Path(__file__).parents[2] / "docs" / "how-to" / "run-tasks.md"
 
 
 @pytest.fixture(scope="module")
@@ -85,3 +88,33 @@ def test_task_fails_if_its_outputs_cannot_be_collected(node: NodeProcess, script
     assert (task["state"], task["exit_code"], task["error"]["code"]) == ("failed", 0, "OutputsUnavailable")
     assert reason in task["error"]["message"]
     assert reason in download(node, id).json()["detail"]
+
+
+@pytest.mark.slow
+def test_cli_uploads_inputs_and_downloads_outputs(node: NodeProcess, tmp_path: Path) -> None:
+    (tmp_path / "data" / "empty").mkdir(parents=True)
+    (tmp_path / "data" / "blob").write_bytes(content := os.urandom(3 * MIB))
+    (tmp_path / "note").write_text("hello")
+    inputs = ("--input", f"{tmp_path}/data", "--input", f"{tmp_path}/note:texts/a.txt")
+    script = 'cp -r "$IARNET_INPUT_DIR"/* "$IARNET_OUTPUT_DIR"; exit 4'
+    ran = node.cli("run", "-m", "32Mi", *inputs, "--output", f"{tmp_path}/out", IMAGE, "sh", "-c", script)
+    assert ran.code == 4, ran.err
+    assert (tmp_path / "out/data/blob").read_bytes() == content
+    assert (tmp_path / "out/data/empty").is_dir()
+    id = node.api("GET", "/api/v1/tasks?limit=1").json()["tasks"][0]["id"]
+    assert "texts/a.txt" in node.ok("tasks", "files", id).out
+    node.ok("tasks", "download", id, "texts/a.txt", "--output", f"{tmp_path}/one")
+    assert (tmp_path / "one/a.txt").read_text() == "hello"
+    (tmp_path / "data" / "link").symlink_to("/etc/passwd")
+    refused = node.cli("run", *inputs, IMAGE, "true")
+    assert (refused.code, "link is not a regular file" in refused.err) == (125, True), refused.err
+
+
+@pytest.mark.slow
+def test_documented_pipeline_passes_its_files(node: NodeProcess, tmp_path: Path) -> None:
+    section = _HOW_TO.read_text().partition("## Pass files in and out")[2]
+    (tmp_path / "count.yaml").write_text(section.partition("```yaml\n")[2].partition("```")[0])
+    (tmp_path / "book.txt").write_text("a b\nc\nd e f\n")
+    node.ok("tasks", "submit", f"{tmp_path}/count.yaml", "--output", f"{tmp_path}/results")
+    assert (tmp_path / "results/total/words").read_text() == "6\n"
+    assert sorted(each.name for each in (tmp_path / "results/split").iterdir()) == ["0", "1"]

@@ -11,11 +11,14 @@ from iarnet.cli.task_fields import SpecFields, merge_fields, parse_quantity_opti
 from iarnet.cli.task_run import (
     DetachTasksOption,
     IdempotencyKeyOption,
+    OutputOption,
     exit_with_result,
+    prepare_output,
     reserve_exit_codes,
     run_attached,
     submit_detached,
 )
+from iarnet.cli.task_transfer import parse_input_options, save_outputs
 from iarnet.cli.variables import parse_assignments, read_env_files
 from iarnet.cli.vm_options import BootTimeoutOption, CloudInitOption, PublishOption, parse_vm_options
 from iarnet.errors import InvalidInput
@@ -85,6 +88,20 @@ def run_task(
     depends_on: Annotated[
         _Texts, typer.Option(metavar="ID", help="Start after this task has succeeded. Repeatable.")
     ] = None,
+    inputs: Annotated[
+        _Texts,
+        typer.Option(
+            "--input", metavar="PATH[:NAME]", help="Copy a file or directory to IARNET_INPUT_DIR. Repeatable."
+        ),
+    ] = None,
+    input_tasks: Annotated[
+        _Texts,
+        typer.Option("--input-from", metavar="ID[:NAME]", help="Use another task's outputs as input. Repeatable."),
+    ] = None,
+    output: OutputOption = None,
+    keep_outputs: Annotated[
+        bool, typer.Option("--keep-outputs", help="Keep the files in IARNET_OUTPUT_DIR. Implied by --output.")
+    ] = False,
     template: Annotated[
         _Text, typer.Option(metavar="NAME", help="Run a stored template instead of IMAGE. Options override it.")
     ] = None,
@@ -119,10 +136,15 @@ def run_task(
             parse_quantity_options(cpu=cpu, memory=memory, storage=storage, gpu=gpu),
             parse_quantity_options(timeout=timeout, stop_grace_period=stop_grace_period),
         )
+        directory = prepare_output(session, output, detach=detach)
+        staged = parse_input_options(session, inputs or (), input_tasks or ())
+        spec = merge_fields(spec, {"inputs": staged or None, "outputs": keep_outputs or bool(directory) or None})
         if detach:
             submit_detached(session, [spec], idempotency_key)
             return
         tasks = run_attached(session, [spec], idempotency_key)
+        if directory:
+            save_outputs(session, tasks, directory)
         exit_with_result(session, tasks)
 
 

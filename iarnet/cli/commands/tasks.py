@@ -16,11 +16,14 @@ from iarnet.cli.task_output import TaskPrinter, compute_start_offset, format_por
 from iarnet.cli.task_run import (
     DetachTasksOption,
     IdempotencyKeyOption,
+    OutputOption,
     exit_with_result,
+    prepare_output,
     reserve_exit_codes,
     run_attached,
     submit_detached,
 )
+from iarnet.cli.task_transfer import save_outputs
 from iarnet.errors import InvalidInput
 from iarnet.models.quantity import format_milli_units, format_size, format_uptime
 from iarnet.models.task import MAX_LOG_PAGE_LINES, Task, TaskAttempt, TaskSpec
@@ -103,6 +106,7 @@ def show_queue(ctx: typer.Context) -> None:
 def submit_tasks(
     ctx: typer.Context,
     file: Annotated[str, typer.Argument(metavar="FILE", help="Task file (- for stdin).", show_default=False)],
+    output: OutputOption = None,
     idempotency_key: IdempotencyKeyOption = None,
     detach: DetachTasksOption = False,
 ) -> None:
@@ -116,10 +120,16 @@ def submit_tasks(
     session = get_session(ctx)
     with reserve_exit_codes(session):
         specs = read_task_file(session, file)
+        if output is not None and not any(spec.get("outputs") for spec in specs):
+            raise InvalidInput("No task keeps outputs.", where="--output", hint="Set `outputs: true` on a task.")
+        directory = prepare_output(session, output, detach=detach)
         if detach:
             submit_detached(session, specs, idempotency_key)
             return
-        exit_with_result(session, run_attached(session, specs, idempotency_key))
+        tasks = run_attached(session, specs, idempotency_key)
+        if directory:
+            save_outputs(session, tasks, directory, by_name=True)
+        exit_with_result(session, tasks)
 
 
 def wait_for_tasks(ctx: typer.Context, task_ids: _TasksArgument) -> None:
@@ -216,6 +226,10 @@ def _list_facts(task: Task) -> Iterator[tuple[str, str]]:
     yield "Timeout", f"{spec.timeout_s:g}s" if spec.timeout_s else "none"
     yield from (("Retries", str(spec.retries)), ("Priority", str(spec.priority)))
     yield "Depends on", ", ".join(task.dependencies)
+    yield "Inputs", ", ".join(each.name or "." for each in spec.inputs)
+    if task.attempts and (outputs := task.attempts[-1].outputs):
+        kept = f"{outputs.file_count} files, {format_size(outputs.size_bytes)}B"
+        yield "Outputs", outputs.error.message if outputs.error else kept
     yield "Submitted", f"{_format_time(task.created_at)} by {task.actor}"
     yield "Finished", _format_time(task.finished_at)
 

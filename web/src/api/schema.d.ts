@@ -2458,6 +2458,26 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/v1/task-uploads/limits": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Get the limits on files
+         * @description Return the limits, so that a client need not send what would be refused.
+         */
+        get: operations["getTaskFileLimits"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/v1/task-uploads": {
         parameters: {
             query?: never;
@@ -3084,6 +3104,7 @@ export interface components {
              *       ],
              *       "disk_limit": "none",
              *       "task_files": false,
+             *       "task_idle_timeout_s": 0,
              *       "volumes": true,
              *       "publish_ports": true,
              *       "gpu": false,
@@ -6999,6 +7020,7 @@ export interface components {
          *     `bridge` is the host's interface in the network of `address`, if the provider has one.
          *     `volumes` holds the keys of the volumes that it mounts, including image volumes (see `iarnet.models.volume`).
          *     `is_restarting` means that it does not run now, but that its platform will start it without being asked.
+         *     `exceeded_disk_limit` means that its platform has ended it for that reason, whatever its exit code.
          *     `notes` are for the user, and only the result of deploying the instance has any.
          */
         Instance: {
@@ -7077,6 +7099,11 @@ export interface components {
              * @default false
              */
             oom_killed: boolean;
+            /**
+             * Exceeded Disk Limit
+             * @default false
+             */
+            exceeded_disk_limit: boolean;
             /**
              * Is Restarting
              * @default false
@@ -8466,6 +8493,7 @@ export interface components {
          *         disk_limit: How a task's disk limit is enforced: by the platform (`native`), by periodic calls of
          *             `DiskMeasurement` (`measured`), or not at all (`none`).
          *         task_files: It implements `TaskFiles`.
+         *         task_idle_timeout_s: How long it keeps what tasks share after the last one, if that is slow to create again.
          *         publish_ports: It implements `HostPorts`.
          *         image_store: It implements `ImageStore`.
          *         image_delivery: How the node's images reach it: by `transfer`, through a `registry`, or not at all (`none`)
@@ -8501,6 +8529,11 @@ export interface components {
              * @default false
              */
             task_files: boolean;
+            /**
+             * Task Idle Timeout S
+             * @default 0
+             */
+            task_idle_timeout_s: number;
             /**
              * Volumes
              * @default true
@@ -8697,6 +8730,7 @@ export interface components {
          *         remote_id: For a peer's provider, its ID on that peer. Empty otherwise.
          *         region: The region of the node that owns it, if one is configured.
          *         trusted_with_secrets: Whether instances that use secrets may run on it.
+         *         peer_limit: For a peer's provider, the most that its owner lets this node reserve while it is idle.
          */
         ProviderInfo: {
             /** Id */
@@ -8754,6 +8788,7 @@ export interface components {
              * @default true
              */
             trusted_with_secrets: boolean;
+            peer_limit: components["schemas"]["Resources"] | null;
             /**
              * Architecture
              * @default amd64
@@ -8773,6 +8808,7 @@ export interface components {
              *       ],
              *       "disk_limit": "none",
              *       "task_files": false,
+             *       "task_idle_timeout_s": 0,
              *       "volumes": true,
              *       "publish_ports": true,
              *       "gpu": false,
@@ -10172,7 +10208,8 @@ export interface components {
          * @description One execution of a task on one provider.
          *
          *     `outcome` is stored as soon as it is decided, before the instance is stopped or removed. With `is_retained`, the
-         *     instance stays until the task is removed. `ports` are published on the provider's host while the attempt runs.
+         *     instance stays until the task is removed. `deployed_at` is stored before the instance is requested, so an attempt
+         *     without it has not run. `ports` are published on the provider's host while the attempt runs.
          */
         TaskAttempt: {
             /** Number */
@@ -10187,6 +10224,8 @@ export interface components {
              * @example 2026-12-24T18:00:00Z
              */
             assigned_at: string;
+            /** Deployed At */
+            deployed_at: string | null;
             /** Started At */
             started_at: string | null;
             /** Finished At */
@@ -10251,6 +10290,16 @@ export interface components {
              * @default false
              */
             is_executable: boolean;
+        };
+        /**
+         * TaskFileLimits
+         * @description The most that the inputs of one task may hold, and likewise its outputs. Directories count as files.
+         */
+        TaskFileLimits: {
+            /** Max Bytes */
+            max_bytes: number;
+            /** Max Files */
+            max_files: number;
         };
         /**
          * TaskFileList
@@ -16164,6 +16213,34 @@ export interface operations {
                 content: {
                     "application/json": components["schemas"]["TaskLog"];
                     "text/event-stream": unknown;
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    getTaskFileLimits: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["TaskFileLimits"];
                 };
             };
             default: {

@@ -1,0 +1,48 @@
+"""The `tasks files` and `tasks download` commands."""
+
+from typing import Annotated
+
+import typer
+
+from iarnet.cli.commands.tasks import TaskArgument, fetch_task
+from iarnet.cli.session import get_session
+from iarnet.cli.task_transfer import download_outputs, report_skipped_outputs, resolve_local_path
+from iarnet.models.quantity import format_size
+
+
+def list_task_files(ctx: typer.Context, task_id: TaskArgument) -> None:
+    """List a finished task's output files."""
+    session = get_session(ctx)
+    task = fetch_task(session, task_id)
+    found = session.client.get("tasks", task.id, "files")
+    if session.output.json or not found["files"]:
+        session.output.print_result(found, "The task wrote no files.")
+    else:
+        rows = (
+            (file["path"], f"{format_size(file['size_bytes'])}B")
+            if file["type"] == "file"
+            else (f"{file['path']}/", "")
+            for file in found["files"]
+        )
+        session.output.print_table(("path", "size"), rows)
+    report_skipped_outputs(session, task)
+
+
+def download_task_files(
+    ctx: typer.Context,
+    task_id: TaskArgument,
+    path: Annotated[str, typer.Argument(metavar="PATH", help="Only this file.", show_default=False)] = "",
+    output: Annotated[
+        str | None, typer.Option("--output", "-o", metavar="DIR", help="Target directory. Defaults to ID-outputs.")
+    ] = None,
+) -> None:
+    """Download a finished task's output files.
+
+    Files that exist in the target directory are replaced.
+    """
+    session = get_session(ctx)
+    task = fetch_task(session, task_id)
+    directory = resolve_local_path(session, f"{task.id}-outputs" if output is None else output)
+    session.output.print_result(
+        {"directory": str(directory), "files": download_outputs(session, task, directory, path)}
+    )
