@@ -42,7 +42,7 @@ def order_queue(tasks: Sequence[Task]) -> list[Task]:
 
 
 def build_task_demand(spec: TaskSpec) -> PlacementDemand:
-    """Return what a task requires of its provider."""
+    """Return a task's requirements for placement."""
     return PlacementDemand(
         component="task",
         resources=spec.resources.to_resources(),

@@ -141,7 +141,7 @@ class TaskDispatcher:
         )
 
     async def _sum_borrowed_tasks(self) -> dict[str, Resources]:
-        """Return what the running tasks of other nodes hold, by provider ID."""
+        """Sum the resources of other nodes' running tasks by provider ID."""
         sums: dict[str, Resources] = {}
         for lease in (each for each in await self._store.peer_leases.list() if is_task_app(each.app)):
             for entry in await self._store.ledger.list_leases(app=lease.ledger_app):
