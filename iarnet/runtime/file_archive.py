@@ -1,12 +1,15 @@
 """Tar archives of a task's files: reading untrusted ones, and writing ones that hold only files and directories."""
 
 import asyncio
+import errno
 import io
 import tarfile
 from collections.abc import AsyncIterable, Iterable, Iterator
+from contextlib import contextmanager
+from tempfile import TemporaryFile, gettempdir
 from typing import IO, NamedTuple, cast
 
-from iarnet.errors import InvalidInput, PayloadTooLarge
+from iarnet.errors import InsufficientCapacity, InvalidInput, PayloadTooLarge
 from iarnet.models.quantity import format_size
 from iarnet.models.task_files import FileLimits, TaskFile, is_safe_path
 
@@ -30,6 +33,19 @@ class ArchiveIndex(NamedTuple):
 
     entries: list[ArchivedFile]
     skipped: list[str]
+
+
+@contextmanager
+def open_spool() -> Iterator[IO[bytes]]:
+    """Yield a temporary file that even a crash deletes. Raises `InsufficientCapacity` if its disk fills up."""
+    try:
+        with TemporaryFile() as file:
+            yield file
+    except OSError as error:
+        if error.errno not in (errno.ENOSPC, errno.EDQUOT):
+            raise
+        message, hint = "There is no room for temporary files.", "Free disk space, or set TMPDIR for the node."
+        raise InsufficientCapacity(message, where=gettempdir(), hint=hint) from None
 
 
 async def spool_stream(chunks: AsyncIterable[bytes], file: IO[bytes], limits: FileLimits) -> None:

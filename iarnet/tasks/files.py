@@ -6,7 +6,6 @@ from collections.abc import AsyncGenerator, AsyncIterable, AsyncIterator, Iterab
 from contextlib import aclosing, asynccontextmanager
 from dataclasses import dataclass
 from datetime import datetime, timedelta
-from tempfile import TemporaryFile
 from typing import IO
 
 from iarnet.errors import Conflict, InvalidInput, NotFound, ProviderError
@@ -49,7 +48,7 @@ class TaskFileService:
             InsufficientCapacity: The store has no room for them.
         """
         limits, expires_at = self.policy.file_limits, self.clock() + _UPLOAD_LIFETIME
-        with TemporaryFile() as spool:
+        with file_archive.open_spool() as spool:
             await file_archive.spool_stream(body, spool, limits)
             if type == "file":
                 file_archive.require_size(spool.tell(), limits)
@@ -88,7 +87,7 @@ class TaskFileService:
         """Yield the archive of a task's input directory. Raises as `check_inputs`."""
         file_sets, files = await self._load_inputs(task.inputs)
         mtime = int(self.clock().timestamp())
-        with TemporaryFile() as spool:
+        with file_archive.open_spool() as spool:
             directories = [file_archive.encode_header(file, mtime) for file in files if file.type == "directory"]
             await asyncio.to_thread(spool.writelines, directories)
             for file_set in file_sets:
@@ -102,7 +101,7 @@ class TaskFileService:
     async def collect_outputs(self, task: Task, provider: TaskFiles) -> TaskOutputs:
         """Store the output directory of the task's exited instance. Idempotent. Raises as `upload` and providers."""
         attempt, limits = task.attempts[-1], self.policy.file_limits
-        with TemporaryFile() as spool:
+        with file_archive.open_spool() as spool:
             try:
                 async with (
                     asyncio.timeout(_EXPORT_TIMEOUT_S),

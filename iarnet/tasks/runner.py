@@ -288,6 +288,8 @@ class TaskRunner:
         except (ProviderUnavailable, StoreUnavailable):
             raise
         except IarnetError as error:
+            if provider.info.node_id and isinstance(error, Forbidden):  # until the owner allows remote access again
+                raise
             outputs = lifecycle.describe_lost_outputs(self._describe_error(error))
         fault_injection.crash_if_fault_armed("task.collected")
         return await self.store.tasks.update(task.id, lambda current: lifecycle.record_outputs(current, outputs))

@@ -111,16 +111,16 @@ def test_task_that_ignores_sigterm_is_killed(node: NodeProcess, engine: docker.A
 
 
 def test_flooded_log_is_bounded_and_keeps_its_end(node: NodeProcess, engine: docker.APIClient) -> None:
-    (id,) = submit(node, describe_script("yes | head -n 60000; echo end"))
+    (id,) = submit(node, describe_script("yes $(seq 1000) | head -n 1000; echo end"))
     assert finish(node, engine, id)["state"] == "succeeded"
     path = f"/api/v1/tasks/{id}/logs"
     first, last = node.api("GET", path).json()["lines"][0], node.api("GET", f"{path}?tail=1").json()["lines"][0]
     assert last["text"] == "end"
-    assert (last["offset"] - first["offset"]) // len("y\n") < 45_000
+    assert MIB // 2 < last["offset"] - first["offset"] <= MIB < first["offset"]
 
 
 def test_task_that_floods_its_log_forever_times_out(node: NodeProcess, engine: docker.APIClient) -> None:
-    (id,) = submit(node, describe_script("yes $(seq 300)", timeout_s=2, resources={"cpu_millis": 100}))
+    (id,) = submit(node, describe_script("yes $(seq 3000)", timeout_s=2, resources={"cpu_millis": 100}))
     assert finish(node, engine, id)["state"] == "timed_out"
     path = f"/api/v1/tasks/{id}/logs"
     assert sum(len(line["text"]) for line in node.api("GET", path).json()["lines"][1:]) <= MIB

@@ -13,7 +13,17 @@ import pytest
 from iarnet.models.workload import TASK_APP
 from tests.e2e.cluster import ClusterNode, create_cluster, start_network, start_nodes, wait_for_convergence
 from tests.e2e.harness import until
-from tests.e2e.tasks import IMAGE, MIB, describe_script, get_task, read_output, submit, wait_for_end, wait_for_output
+from tests.e2e.tasks import (
+    IMAGE,
+    MIB,
+    describe_script,
+    get_task,
+    read_output,
+    submit,
+    upload,
+    wait_for_end,
+    wait_for_output,
+)
 
 pytestmark = [pytest.mark.e2e, pytest.mark.slow]
 
@@ -57,6 +67,7 @@ def network(tmp_path_factory: pytest.TempPathFactory, docker_url: str) -> Iterat
             node.name = f"node{number}"
             (node.directory / "faults").mkdir(parents=True)
             node.extra["IARNET_FAULTS"] = str(node.directory / "faults")
+        created.node3.extra["IARNET_TASKS__MAX_FILE_SIZE"] = "1Mi"
         start_network(*created)
         yield created
 
@@ -101,6 +112,22 @@ def test_task_behind_nat_runs_once_although_both_nodes_are_killed(nodes: Nodes, 
     assert (task["state"], task["exit_code"], len(task["attempts"])) == ("failed", 7, 1)
     assert read_output(submitter, id) == ["ready", "done"]
     assert read_events() == [[], [], [Event("start", id), Event("die", id)]]
+
+
+def test_files_and_the_disk_limit_reach_a_peer_within_its_limits(nodes: Nodes) -> None:
+    submitter, content = nodes.node1, bytes(range(256)) * 3000
+    data = {"name": "data", "upload": upload(submitter, content).json()["id"]}
+    there = {"placement": describe_waiting_task(on="node3")["placement"]}
+    ids = submit(
+        submitter,
+        describe_script("cp $IARNET_INPUT_DIR/data $IARNET_OUTPUT_DIR", inputs=[data], outputs=True, **there),
+        describe_script("true", inputs=[data, data | {"name": "again"}], **there),
+        describe_script("head -c 3000000 /dev/zero > /file", resources={"storage_bytes": MIB}, **there),
+    )
+    codes = [(wait_for_end(submitter, id)["error"] or {}).get("code") for id in ids]
+    assert codes == [None, "PayloadTooLarge", "DiskLimitExceeded"]
+    assert submitter.api("GET", f"/api/v1/tasks/{ids[0]}/download?path=data").content == content
+    wait_until_clean(nodes)
 
 
 @pytest.mark.timeout(900)  # a hundred containers start and stop, possibly beside other tests

@@ -7,7 +7,6 @@ import asyncio
 import time
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable
 from contextlib import aclosing, asynccontextmanager
-from tempfile import TemporaryFile
 from typing import IO
 
 from iarnet.errors import InvalidInput, PayloadTooLarge, ProviderUnavailable
@@ -51,7 +50,7 @@ async def serve_deployment(scope: ProviderScope, arguments: DeployArguments, str
         entries, skipped = await asyncio.to_thread(file_archive.read_index, received, scope.file_limits)
         if skipped:
             raise InvalidInput(f"{skipped[0]} is not a regular file.", where="inputs", hint="Send only files.")
-        with TemporaryFile() as inputs:
+        with file_archive.open_spool() as inputs:
             await asyncio.to_thread(file_archive.write_archive, received, entries, inputs, int(time.time()))
             spec = arguments.spec.model_copy(update={"owner": scope.owner})
             await stream.send(encode_result(await scope.deploy(spec, arguments.secrets, inputs)))
@@ -73,7 +72,7 @@ async def _open_transfer(scope: ProviderScope) -> AsyncIterator[IO[bytes]]:
     """Yield a temporary file, of which a borrower can occupy only a few, and not indefinitely."""
     try:
         async with asyncio.timeout(_TRANSFER_TIMEOUT_S), scope.transfer_slots:
-            with TemporaryFile() as file:
+            with file_archive.open_spool() as file:
                 yield file
     except TimeoutError:
         raise ProviderUnavailable("The transfer of files timed out.", hint="See `iarnet peers ls`.") from None

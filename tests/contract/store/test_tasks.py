@@ -79,3 +79,10 @@ async def test_log_is_bounded_and_deleted_with_a_finished_task(store: SqlStore) 
     assert await store.tasks.delete_finished(NOW) == []
     assert [each.id for each in await store.tasks.delete_finished(NOW + timedelta(seconds=1))] == [task.id]
     assert await store.task_logs.read(task.id, 0, 9) == []
+
+
+async def test_log_of_short_lines_is_limited_by_their_number(store: SqlStore) -> None:
+    (task,) = await store.tasks.submit(build_tasks(build_spec()))
+    lines = [TaskLogLine(offset=32_000 + 2 * n, attempt=1, time=NOW, text="y") for n in range(1, 501)]
+    await store.task_logs.append(task.id, lines, 4000)
+    assert await store.task_logs.read(task.id, 0, 1000) == lines[-100:]
