@@ -41,6 +41,8 @@ COPY --from=project /project/opt/iarnet /opt/iarnet
 # A published port does not reach a container's loopback interface. The API still requires its token.
 ENV PATH=/opt/iarnet/bin:$PATH IARNET_DATA_DIR=/var/lib/iarnet \
     IARNET_INSECURE_LISTEN=true IARNET_DOCKER__HOST_NETWORK=false
+# A process task would end with this container, and would see its capacity wrongly.
+ENV IARNET_TASKS__PROCESS__ENABLED=false
 # The node reads config.yaml from its working directory.
 WORKDIR /
 VOLUME /var/lib/iarnet

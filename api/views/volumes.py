@@ -60,7 +60,8 @@ async def list_volume_views(context: ApiContext, app: str = "", *, measure: bool
 async def read_volume_sizes(context: ApiContext, *, measure: bool = True) -> dict[tuple[str, str, str], int | None]:
     """Return all volumes by (application, key, provider), each with its size in bytes if that was measured."""
     store = context.store
-    active = [s.info for s in await store.providers.list_states() if s.status == "active" and not s.is_advertised]
+    states = [state for state in await store.providers.list_states() if state.info.runs_containers]
+    active = [state.info for state in states if state.status == "active" and not state.is_advertised]
     # These keep this node's owner label, and would seem orphaned while their adopter uses them.
     adopted = {entry.claim.app for entry in await store.controls.list() if entry.is_origin and entry.claim.is_adopted}
     sizes: dict[tuple[str, str, str], int | None] = {

@@ -5,6 +5,7 @@ from pydantic import Field
 from iarnet.models.base import Value
 from iarnet.models.quantity import Millis, SizeBytes
 from iarnet.models.resources import GIB, Resources
+from iarnet.models.workload import WorkloadType
 
 
 class SharingSettings(Value):
@@ -34,6 +35,10 @@ class SharingSettings(Value):
         default=False,
         description="build images for peers; no lease limits the CPU, memory, processes or disk of their build steps",
     )
+    processes: bool = Field(
+        default=False, description="run process tasks for peers, in a sandbox without a network; needs bubblewrap"
+    )
+    vms: bool = Field(default=False, description="run virtual machine tasks for peers")
     concurrent_builds: int = Field(default=2, ge=1, description="builds that each peer may run at a time")
     build_context_bytes: SizeBytes = Field(
         default=GIB, gt=0, alias="build_context", description="maximum size of the context of a peer's build"
@@ -44,6 +49,12 @@ class SharingSettings(Value):
         le=3650 * 86400,
         description="seconds without contact from a peer after which its instances are removed; volumes are kept",
     )
+
+    @property
+    def workloads(self) -> tuple[WorkloadType, ...]:
+        """The kinds of workload that peers may run."""
+        switches: dict[WorkloadType, bool] = {"container": True, "process": self.processes, "vm": self.vms}
+        return tuple(kind for kind, is_on in switches.items() if is_on)
 
     def to_resources(self) -> Resources:
         """Return the most that one peer may reserve."""

@@ -5,7 +5,7 @@ been reviewed.
 """
 
 import re
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from typing import NamedTuple
 
 from iarnet.models.base import Value
@@ -14,7 +14,7 @@ from iarnet.models.container import ContainerOptions
 from iarnet.models.instance import InstanceSpec
 from iarnet.models.provider import ProviderCapabilities
 from iarnet.models.resources import Resources
-from iarnet.models.workload import is_task_app
+from iarnet.models.workload import WorkloadType, is_task_app
 
 PEER_CONTAINER_OPTIONS = (
     *("network", "hostname", "domain", "extra_hosts", "dns_search", "dns_options", "init", "tty", "stdin"),
@@ -34,6 +34,7 @@ _SPEC_FIELDS = (
     *("name", "app", "component", "kind", "owner", "revision", "replica", "epoch", "image", "entrypoint", "command"),
     *("env", "ports", "volumes", "image_volumes", "resources", "health", "user", "capabilities", "working_dir"),
     *("aliases", "gateway_hosts", "network_size", "files", "container", "secret_versions"),
+    *("workload", "vm", "task_files"),
 )
 _VOLUME_FIELDS = ("name", "path", "read_only", "owner_component", "seed", "concurrent", "key")
 _MAX_VOLUMES = 32
@@ -64,12 +65,17 @@ def describe_shared_capabilities(
 ) -> ProviderCapabilities:
     """Return the capabilities offered to a member that may reserve `limit` and publish `host_ports`."""
     restrictions = {
-        "builds": builds,
+        "builds": builds and "container" in capabilities.workloads,
         "container_options": PEER_CONTAINER_OPTIONS,
         "gpu": capabilities.gpu and limit.gpu_millis > 0,
         "host_port_range": (host_ports[0], host_ports[-1]),
     }
     return capabilities.model_copy(update=restrictions)
+
+
+def is_offered(capabilities: ProviderCapabilities, workloads: Collection[WorkloadType]) -> bool:
+    """Return whether an owner that shares these kinds of workload offers a provider to its peers."""
+    return set(capabilities.workloads) <= set(workloads)
 
 
 def find_component_refusal(component: Component | InstanceSpec) -> Refusal | None:
@@ -142,6 +148,8 @@ def _check_container(options: ContainerOptions) -> Iterator[Refusal]:
 
 def _check_spec(spec: InstanceSpec) -> Iterator[Refusal]:
     yield from _check_fields(spec, _SPEC_FIELDS, "")
+    if spec.workload != "container" and not is_task_app(spec.app):
+        yield Refusal("workload", f"a {spec.workload} that is not a task")
     if is_task_app(spec.app) and spec.kind != "job":
         yield Refusal("kind", "a task that is not a job")
     if spec.epoch > MAX_EPOCH:

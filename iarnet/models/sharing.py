@@ -9,6 +9,7 @@ from pydantic import Field
 from iarnet.models.base import AppName, Timestamp, Value
 from iarnet.models.resources import Resources
 from iarnet.models.task_files import FileLimits
+from iarnet.models.workload import WorkloadType
 
 RESERVATION_S = 60.0
 """How long capacity or a network is held for an instance that does not exist yet."""
@@ -50,6 +51,7 @@ class SharingPolicy:
     host_ports: range
     network_pool: str
     builds: bool = False
+    workloads: tuple[WorkloadType, ...] = ("container",)
     files: FileLimits = FileLimits()  # noqa: RUF009 - immutable
 
 

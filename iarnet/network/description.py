@@ -14,7 +14,7 @@ from iarnet.config.sections import is_loopback, parse_address
 from iarnet.config.settings import Settings
 from iarnet.errors import InvalidConfig
 from iarnet.models.network import MAX_ADVERTISED_PROVIDERS, AdvertisedProvider, NodeInfo, NodeLoad
-from iarnet.models.peer_workloads import describe_shared_capabilities
+from iarnet.models.peer_workloads import describe_shared_capabilities, is_offered
 from iarnet.models.provider import ProviderState
 from iarnet.models.resources import Resources
 from iarnet.placement.capacity import free_resources, select_distinct_machines
@@ -59,7 +59,7 @@ async def describe_node(
     states = [state for state in known if state.info.home == settings.node_name and state.info.origin != "discovered"]
     allocations = sum([len(await store.ledger.list_leases(state.info.id)) for state in states])
     own = select_distinct_machines([state for state in states if state.info.origin == "internal"])
-    offered = [state for state in states if state.info.runs_containers]
+    offered = [state for state in states if is_offered(state.info.capabilities, settings.sharing.workloads)]
     memory, cores = psutil.virtual_memory(), psutil.cpu_count() or 1
     last = previous.load if previous else None
     cpu_percent = quantize(psutil.getloadavg()[0] / cores * 100, 100, round(last.cpu * 100) if last else None)
@@ -158,6 +158,7 @@ def _advertise_provider(
         # To a peer, `localhost` would mean its own machine.
         host=(node_host if node_host and is_loopback(info.host) else info.host)[:_MAX_TEXT_LENGTH],
         port=info.port,
+        machine=info.machine[:_MAX_TEXT_LENGTH],
         status=state.status,
         architecture=info.architecture[:_MAX_TEXT_LENGTH],
         labels=dict(islice(labels, _MAX_LABELS)),

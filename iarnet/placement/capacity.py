@@ -34,6 +34,14 @@ def limit_capacity(
     )
 
 
+def group_by_ledger(states: Sequence[ProviderState]) -> dict[str, list[str]]:
+    """Return, by provider ID, the providers that draw on the same capacity, including that provider itself."""
+    groups: dict[str, list[str]] = {}
+    for state in states:
+        groups.setdefault(state.info.ledger_key, []).append(state.info.id)
+    return {id: group for group in groups.values() for id in group}
+
+
 def select_distinct_machines(states: Sequence[ProviderState]) -> list[ProviderState]:
     """Return the active providers whose capacities add up: one of each machine, preferably its container engine."""
     active = sorted((state for state in states if state.status == "active"), key=lambda s: s.info.runs_containers)

@@ -10,7 +10,7 @@ from iarnet.models.provider import ProviderState
 from iarnet.models.quantity import format_milli_units, format_size
 from iarnet.models.resources import Capacity, Resources
 from iarnet.models.task import Task, TaskSpec
-from iarnet.placement.capacity import add_reservation
+from iarnet.placement.capacity import add_reservation, group_by_ledger
 from iarnet.placement.filters import find_provider_rejection
 from iarnet.placement.provider_ranks import Ranking, rank_providers
 
@@ -67,7 +67,7 @@ def plan_dispatch(
     """Decide for each queued task.
 
     A task that waits keeps later ones off the providers where it will fit once the running tasks have ended, so small
-    tasks cannot starve a large one. They may still start anywhere else.
+    tasks cannot starve a large one. They may still start anywhere else. The providers of one machine count as one.
 
     Args:
         queued: The tasks that wait for capacity, in the order of their submission.
@@ -80,7 +80,8 @@ def plan_dispatch(
     usable = [state for state in providers if not state.info.adopted_origin_id]
     states = {state.info.id: assume_peer_limit(state) for state in usable}
     # A peer counts with its last reported share here: this node cannot drain what others hold.
-    drained = {state.info.id: _without_tasks(state, active, borrowed or {}) for state in usable}
+    pools = group_by_ledger(usable)
+    drained = {s.info.id: _without_tasks(s, pools[s.info.id], active, borrowed or {}) for s in usable}
     slots, held = max_concurrent - len(active), set[str]()
     reasons: dict[str, str] = {}
     decisions: list[QueueDecision] = []
@@ -97,11 +98,12 @@ def plan_dispatch(
         ranking = rank_providers([demand], states.values(), _POLICY)
         refused = {r.provider_id: r.reason for r in refusals if r.resources.minus(demand.resources) == Resources()}
         if chosen := next((id for id in ranking.eligible if id not in held and id not in refused), ""):
-            states[chosen] = add_reservation(states[chosen], [demand.resources])
+            states |= {id: add_reservation(states[id], [demand.resources]) for id in pools[chosen]}
             slots -= 1
             decisions.append(QueueDecision(task.id, chosen))
             continue
-        future = {id for id, state in drained.items() if not find_provider_rejection([demand], state)}
+        fitting = (id for id, state in drained.items() if not find_provider_rejection([demand], state))
+        future = {sibling for id in fitting for sibling in pools[id]}
         reason = _BEHIND_OTHERS if future and future <= held else _explain_wait(ranking, refused)
         reasons[key] = _BEHIND_OTHERS if future else reason
         held |= future
@@ -144,9 +146,11 @@ def require_possible_fit(spec: TaskSpec, providers: Sequence[ProviderState]) -> 
     )
 
 
-def _without_tasks(state: ProviderState, active: Sequence[Task], borrowed: Mapping[str, Resources]) -> ProviderState:
-    here = (task for task in active if task.attempts[-1].provider_id == state.info.id)
-    held = sum((task.spec.resources.to_resources() for task in here), borrowed.get(state.info.id, Resources()))
+def _without_tasks(
+    state: ProviderState, pool: Sequence[str], active: Sequence[Task], borrowed: Mapping[str, Resources]
+) -> ProviderState:
+    own = [task.spec.resources.to_resources() for task in active if task.attempts[-1].provider_id in pool]
+    held = sum((*own, *(borrowed[id] for id in pool if id in borrowed)), Resources())
     return state.model_copy(update={"reserved": state.reserved.minus(held)})
 
 

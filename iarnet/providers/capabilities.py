@@ -76,6 +76,13 @@ def require_task_files(provider: Provider) -> TaskFiles:
     return cast(TaskFiles, provider)
 
 
+def require_image_store(provider: Provider) -> ImageStore:
+    """Return the provider's image store. Raises `ProviderRefused`."""
+    if not (store := get_image_store(provider)):
+        raise _unsupported_error(provider, "storing images")
+    return store
+
+
 def require_host_ports(provider: Provider) -> HostPorts:
     """Return the provider's host ports. Raises `ProviderRefused`."""
     if not provider.info.capabilities.publish_ports:

@@ -19,6 +19,7 @@ from iarnet.models.peer_workloads import (
     describe_shared_capabilities,
     find_probe_refusal,
     find_spec_refusal,
+    is_offered,
 )
 from iarnet.models.provider import ProviderEvent, ProviderHealth, UsageSample
 from iarnet.models.reconciliation import ManagedResource
@@ -27,7 +28,15 @@ from iarnet.models.sharing import CAPACITY_WAIT_S, PeerLease, Scope, split_remot
 from iarnet.models.traffic import AppNetwork
 from iarnet.models.workload import TASK_APP, is_task_app
 from iarnet.providers.base import ContainerProvider, ExecSession, ImageSource
-from iarnet.providers.capabilities import require_disk_measurement, require_task_files
+from iarnet.providers.capabilities import (
+    get_port_inspection,
+    require_app_networks,
+    require_disk_measurement,
+    require_exec,
+    require_host_ports,
+    require_image_store,
+    require_task_files,
+)
 from iarnet.sharing.controlled_provider import ControlledProvider
 from iarnet.sharing.controllers import ControlTable
 from iarnet.sharing.leases import LeaseService
@@ -98,6 +107,7 @@ class MemberScope:
 
     def hold_lease(self, app: str) -> AbstractAsyncContextManager[PeerLease]:
         """Return the context in which anything is created for an application. See `LeaseService.hold`."""
+        self._require_offered()
         if refusal := self.find_control_refusal(app):
             raise refusal
         entry = self._controllers.find((self.scope.origin_id, app)) if self._as_adopter else None
@@ -113,6 +123,8 @@ class MemberScope:
     ) -> Instance:
         """Validate the spec, reserve its resources and start it. See `ProviderScope.deploy`."""
         self.refuse(find_spec_refusal(spec), spec.component)
+        if spec.workload not in self.partition.shared.info.capabilities.workloads:
+            self.refuse(Refusal("workload", f"a {spec.workload} on {self.scope.provider_id}"), spec.component)
         for port in spec.ports:
             if port.host_port:
                 self.leases.accounting.require_publishable(port.host_port, port.host_ip)
@@ -141,7 +153,19 @@ class MemberScope:
                 hint="Remove the option, or run the component on one of the deploying node's own providers.",
             )
 
+    def _require_offered(self) -> None:
+        """Refuse new work on a provider that the owner does not offer. What runs there can still be removed."""
+        policy, capabilities = self.leases.policy, self.partition.shared.info.capabilities
+        if not is_offered(capabilities, policy.workloads):
+            setting = "sharing.vms" if "vm" in capabilities.workloads else "sharing.processes"
+            raise ProviderRefused(
+                f"Node {policy.node} does not offer {self.scope.provider_id} to its peers.",
+                where=setting,
+                hint=f"Run the task elsewhere, or ask the operator of {policy.node} to set {setting}.",
+            )
+
     async def _preview_task_lease(self) -> PeerLease:
+        self._require_offered()
         if refusal := self.find_control_refusal(TASK_APP):
             raise refusal
         return await self.leases.preview(self.scope, self._member, TASK_APP)
@@ -159,7 +183,7 @@ class MemberScope:
                     component=spec.component,
                     hint="Remove it first. A changed component gets a new revision and therefore a new name.",
                 )
-            if existing and is_task_app(existing.app) and existing.state in ("running", "exited"):
+            if existing and is_task_app(existing.app) and existing.state in ("running", "exited", "lost"):
                 return existing  # a task runs once, and its resources may have been freed
             await accounting.reserve(lease, spec, exists=existing is not None)
             try:
@@ -223,13 +247,13 @@ class ScopedProvider:
         """Load or pull an image into the scope."""
         self._leases.schedule_image_cleanup(self._scope.scope)  # postpones one that is about to run
         try:
-            await self._provider.ensure_image(image, source)
+            await require_image_store(self._provider).ensure_image(image, source)
         finally:
             self._leases.schedule_image_cleanup(self._scope.scope)
 
     async def list_image_volume_paths(self, image: str) -> list[str] | None:
         """Return the volume paths of one of the scope's images, or None."""
-        return await self._provider.list_image_volume_paths(image)
+        return await require_image_store(self._provider).list_image_volume_paths(image)
 
     async def deploy(self, spec: InstanceSpec) -> Instance:
         """Deploy an instance that needs no secrets."""
@@ -241,7 +265,7 @@ class ScopedProvider:
             request = f"a network with more than {MAX_NETWORK_SIZE} instances or services"
             self._scope.refuse(Refusal("network_size", request))
         async with self._scope.hold_lease(app):
-            return await self._provider.ensure_network(app, max(address_count, 1), network_size)
+            return await require_app_networks(self._provider).ensure_network(app, max(address_count, 1), network_size)
 
     async def remove(self, name: str, epoch: int) -> bool:
         """Remove one of the scope's instances, and release its resources."""
@@ -317,13 +341,14 @@ class ScopedProvider:
 
     async def list_listeners(self, name: str) -> tuple[ListeningSocket, ...] | None:
         """Return the listening sockets of one of the scope's instances."""
-        return await self._provider.list_listeners(_require_instance_name(name))
+        inspection = get_port_inspection(self._provider)
+        return await inspection.list_listeners(_require_instance_name(name)) if inspection else None
 
     async def execute(
         self, name: str, command: Sequence[str], *, stdin: bool = False, tty: bool = False
     ) -> ExecSession:
         """Start a command in one of the scope's instances."""
-        return await self._provider.execute(_require_instance_name(name), command, stdin=stdin, tty=tty)
+        return await require_exec(self._provider).execute(_require_instance_name(name), command, stdin=stdin, tty=tty)
 
     def logs(self, name: str, query: LogQuery) -> AsyncIterator[LogLine]:
         """Stream the log of one of the scope's instances."""
@@ -344,7 +369,7 @@ class ScopedProvider:
         accounting = self._leases.accounting
         if published and not await accounting.is_host_port_available(self._scope.scope, (port, protocol)):
             return False
-        return await self._provider.is_host_port_free(port, protocol, published=published)
+        return await require_host_ports(self._provider).is_host_port_free(port, protocol, published=published)
 
     async def check_health(self) -> ProviderHealth:
         """Check the provider."""

@@ -40,5 +40,5 @@ async def free_exited_task(accounting: PeerAccounting, partition: Partition, lea
             return
         if (instance := await partition.provider.inspect(name)) is None:
             await accounting.release(lease, [name])
-        elif instance.state == "exited":
+        elif instance.state in ("exited", "lost"):
             await accounting.keep_only_storage(lease, entry)

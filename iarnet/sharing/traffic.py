@@ -44,6 +44,7 @@ from iarnet.models.sharing import PeerLease
 from iarnet.models.traffic import AppNetwork, Endpoint
 from iarnet.models.tunnels import AppTunnels
 from iarnet.network.base import PeerMethods
+from iarnet.providers.capabilities import require_app_networks
 from iarnet.sharing.scoped_provider import MemberScope, MemberScopes, run_to_completion
 from iarnet.store.base import TrafficRepository
 
@@ -183,7 +184,7 @@ class BorrowedGateways:
 
     async def _find_network(self, scope: MemberScope, lease: PeerLease, traffic: AppTraffic) -> AppNetwork:
         count = max(service.address_index for service in traffic.services) + 1
-        return await scope.partition.provider.ensure_network(lease.app, count)
+        return await require_app_networks(scope.partition.provider).ensure_network(lease.app, count)
 
     async def _claim_new_ports(
         self, scope: MemberScope, lease: PeerLease, traffic: AppTraffic, previous: AppTraffic

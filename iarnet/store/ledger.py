@@ -10,6 +10,7 @@ from iarnet.errors import InsufficientCapacity, InvalidInput, NotFound, SpecMism
 from iarnet.models.lease import HostPort, Lease
 from iarnet.models.quantity import format_milli_units, format_size
 from iarnet.models.resources import Resources
+from iarnet.placement.capacity import group_by_ledger
 from iarnet.store import tables
 from iarnet.store.base import Clock
 from iarnet.store.database import Database
@@ -141,9 +142,8 @@ def reserve_leases(
 ) -> None:
     """Write leases, by ID, in the caller's serializable transaction. See `ResourceLedger.reserve`."""
     provider_ids = sorted({lease.provider_id for lease in requested.values()})
-    keys = {state.info.id: state.info.ledger_key for state in connection.execute(_STATES).scalars()}
-    # The providers of one machine draw on the same capacity.
-    pools = {id: {id, *(other for other, key in keys.items() if key == keys.get(id))} for id in provider_ids}
+    groups = group_by_ledger(connection.execute(_STATES).scalars().all())
+    pools = {id: set(groups.get(id, [id])) for id in provider_ids}
     connection.execute(_EXPIRE, {"providers": sorted(set().union(*pools.values())), "now": now})
     held = {row.id: _row_to_lease(row) for row in connection.execute(_HELD, {"ids": requested, "now": now})}
     _require_same_app(requested, held)

@@ -185,7 +185,7 @@ class PeerProviderSupervisor:
                 }
             )
             for origin_id in sorted(self.list_adopted_origins())
-            for state, info in ((state, state.info) for state in states)
+            for state, info in ((state, state.info) for state in states if state.info.runs_containers)
         ]
 
     async def _attach_recorded(self, stored: Collection[ProviderState]) -> None:

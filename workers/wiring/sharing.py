@@ -55,5 +55,6 @@ def create_sharing_policy(settings: Settings) -> SharingPolicy:
         host_ports=settings.docker.port_range,
         network_pool=settings.docker.network_pool,
         builds=sharing.builds,
+        workloads=sharing.workloads,
         files=settings.tasks.file_limits,
     )

@@ -21,7 +21,8 @@ def run_doctor(ctx: typer.Context) -> None:
     session = get_session(ctx)
     loaded, config_error = _load_config(session)
     settings = loaded.settings
-    machine = DoctorCheckContext(settings, session.environ, running=is_api_reachable(_base_url(loaded)))
+    running = is_api_reachable(_base_url(loaded))
+    machine = DoctorCheckContext(settings, session.environ, running, config_files=loaded.config_files)
     found = (
         [config_error]
         if config_error

@@ -22,6 +22,7 @@ from sqlalchemy.ext.asyncio import create_async_engine
 from iarnet.cli.doctor.docker import check_docker
 from iarnet.cli.doctor.kubernetes import check_cluster, check_mode
 from iarnet.cli.doctor.ports import check_ports
+from iarnet.cli.doctor.processes import check_processes
 from iarnet.cli.doctor.result import CHECK_TIMEOUT_S, DoctorCheckContext, DoctorCheckResult
 from iarnet.cli.doctor.virtual_machines import check_virtual_machines
 from iarnet.config.sections import parse_address
@@ -46,6 +47,7 @@ def run_doctor_checks(machine: DoctorCheckContext) -> Iterator[DoctorCheckResult
     yield from check_docker(machine)
     yield from check_cluster(machine)
     yield from check_virtual_machines(machine)
+    yield from check_processes(machine)
     yield from check_ports(machine)
     yield _check_disk(machine)
     yield _check_memory(machine)

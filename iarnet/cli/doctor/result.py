@@ -3,6 +3,7 @@
 import time
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
+from pathlib import Path
 from typing import Literal
 
 from iarnet.config.settings import Settings
@@ -29,3 +30,4 @@ class DoctorCheckContext:
     environ: Mapping[str, str]
     running: bool
     now: Callable[[], float] = time.time
+    config_files: tuple[Path, ...] = ()

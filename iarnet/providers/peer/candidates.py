@@ -125,6 +125,7 @@ def _describe_provider(
         origin="discovered",
         host=provider.host if has_host else peer.info.name,
         home=home,
+        machine=_clean_text(provider.machine),
         node_id=peer.info.id,
         remote_id=provider.id,
         region=_clean_text(peer.info.region),

@@ -12,7 +12,7 @@ from iarnet.models.lease import HostPort
 from iarnet.models.resources import MIB, Resources
 from iarnet.store.factory import open_store
 from iarnet.store.sql import SqlStore
-from tests.contract.store.builders import ManualClock, lease
+from tests.contract.store.builders import ManualClock, lease, provider_state
 from tests.contract.store.reserve_process import reserve_many
 
 FOUR_MIB = {"box": Resources(memory_bytes=4 * MIB)}
@@ -43,6 +43,21 @@ async def test_enforces_memory_storage_and_gpu_but_not_cpu(
     await store.ledger.reserve([lease("a", resources=Resources(cpu_millis=10**6))], {"box": Resources()})
     with pytest.raises(InsufficientCapacity, match=f"insufficient {resource}"):
         await store.ledger.reserve([lease("b", resources=requested)], {"box": Resources(cpu_millis=10**6)})
+
+
+async def test_providers_of_one_machine_share_their_reservations(store: SqlStore, clock: ManualClock) -> None:
+    state = provider_state(clock)
+    # A peer's machine may have the same name, but its owner keeps the ledger.
+    for id, node_id in (("box", ""), ("process", ""), ("peer", "far")):
+        info = state.info.model_copy(update={"id": id, "machine": "local", "node_id": node_id})
+        await store.providers.save_state(state.model_copy(update={"info": info}))
+    limits = dict.fromkeys(("box", "process", "peer"), FOUR_MIB["box"])
+    with pytest.raises(InsufficientCapacity):
+        await store.ledger.reserve([lease("a", mib=3), lease("b", mib=3, provider_id="process")], limits)
+    racing = [store.ledger.reserve([lease(id, mib=3, provider_id=id)], limits) for id in limits]
+    results = await asyncio.gather(*racing, return_exceptions=True)
+    assert [type(result) for result in results if result] == [InsufficientCapacity]
+    assert [each.reserved.memory_bytes for each in await store.providers.list_states()] == [3 * MIB] * 3
 
 
 async def test_reservation_is_atomic(store: SqlStore) -> None:

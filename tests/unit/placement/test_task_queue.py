@@ -8,7 +8,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from iarnet.errors import DependencyCycle, InsufficientCapacity
-from iarnet.models.provider import ProviderState
+from iarnet.models.provider import ProviderCapabilities, ProviderState
 from iarnet.models.resources import MIB, ProviderLimits, Resources
 from iarnet.models.task import Task, TaskResources, TaskSpec
 from iarnet.placement.capacity import limit_capacity
@@ -53,6 +53,27 @@ def test_small_tasks_do_not_starve_a_large_one_but_start_elsewhere() -> None:
         "small",
         "",
     ]
+
+
+def build_machine(mib: int, reserved_mib: int = 0) -> list[ProviderState]:
+    """Return the providers `container` and `process` of one machine."""
+    states = [build_provider(workload, mib, reserved_mib) for workload in ("container", "process")]
+    infos = [{"machine": "local", "capabilities": ProviderCapabilities(workloads=(s.info.id,))} for s in states]
+    return [s.model_copy(update={"info": s.info.model_copy(update=i)}) for s, i in zip(states, infos, strict=True)]
+
+
+def build_process(mib: int) -> TaskSpec:
+    return build_spec(mib).model_copy(update={"type": "process"})
+
+
+def test_providers_of_one_machine_share_its_capacity_and_its_queue() -> None:
+    queued = build_tasks(build_process(60), build_spec(60))
+    assert list_providers(queued, [], *build_machine(100)) == ["process", ""]
+    active, queued = (
+        [begin_attempt(queued[0], "process", NOW)],
+        build_tasks(build_spec(60), build_process(10), key="b"),
+    )
+    assert list_providers(queued, active, *build_machine(100, 60)) == ["", ""]
 
 
 def test_task_that_waits_for_an_application_holds_nobody_back() -> None:

@@ -19,6 +19,15 @@ test("capacity excludes unreachable providers", () => {
   expect(sumCapacity(PROVIDERS, "cpu_millis")).toEqual({ total: 10_000, used: 1000, reserved: 200 });
 });
 
+test("the providers of one machine count once", () => {
+  const onMachine = (workload: string, cores: number) => {
+    const info = { machine: "local", node_id: "", capabilities: { workloads: [workload] } };
+    return { ...provider(workload, "active", cores), info } as Schemas["ProviderState"];
+  };
+  const providers = [onMachine("process", 3), onMachine("container", 2), onMachine("vm", 3)];
+  expect(sumCapacity(providers, "cpu_millis")).toEqual({ total: 2000, used: 500, reserved: 100 });
+});
+
 test("nodes that left or never joined are not missed", () => {
   expect(countNodes(PEERS)).toEqual({ total: 3, alive: 2 });
   expect(listIssues(PEERS, PROVIDERS, []).map(({ name, reason }) => [name, reason])).toEqual([

@@ -14,10 +14,21 @@ export interface Issue {
   to: string;
 }
 
-/** Sum one resource over the active providers, in the API's units. */
+/** Return the active providers whose capacities add up: one of each machine, preferably its container engine. */
+function selectDistinctMachines(providers: readonly Provider[]): Provider[] {
+  const machines = new Map<string | Provider, Provider>();
+  for (const provider of providers.filter(({ status }) => status === "active")) {
+    const { machine, node_id, capabilities } = provider.info;
+    const key = machine ? `${node_id}/${machine}` : provider;
+    if (!machines.has(key) || capabilities.workloads.includes("container")) machines.set(key, provider);
+  }
+  return [...machines.values()];
+}
+
+/** Sum one resource over the active providers, each machine once, in the API's units. */
 export function sumCapacity(providers: readonly Provider[], resource: ResourceName) {
   const sum = { total: 0, used: 0, reserved: 0 };
-  for (const { capacity, reserved } of providers.filter((provider) => provider.status === "active")) {
+  for (const { capacity, reserved } of selectDistinctMachines(providers)) {
     sum.total += capacity.total[resource];
     // The total excludes the system reserve, which a busy machine uses too.
     sum.used += Math.min(capacity.used[resource], capacity.total[resource]);
