@@ -66,10 +66,9 @@ def release_task(work_dir: Path) -> None:
 def test_node_without_docker_runs_a_process_task(start_node: StartNode, work_dir: Path) -> None:
     node = start_node()
     wait_for_provider(node, "local-process")
-    (node.directory / "in.txt").write_text("hello\n")
-    script = f'cat "$IARNET_INPUT_DIR/in.txt"; cat {node.data}/token 2>/dev/null; exit 3'
-    done = node.cli("run", "--type", "process", "--input", "in.txt", "sh", "-c", script)
+    done = node.cli("run", "--type", "process", "sh", "-c", f"echo hello; cat {node.data}/token 2>/dev/null; exit 3")
     assert (done.code, done.out) == (3, "hello\n"), done.err
+    assert "bubblewrap" in node.ok("providers", "test", "local-process").out
 
     many_files = "for i in $(seq 8); do head -c 1000000 /dev/zero > $i; done; sleep 280"
     missing, full = submit(

@@ -35,6 +35,7 @@ _MODES: dict[str, dict[str, Any]] = {
     "user-rlimits": {"bubblewrap": "", "cgroups": None},
 }
 _REPOSITORY = Path(__file__).parents[2]
+_INTERPRETER = Path(sys.executable).resolve()
 only_sandbox = pytest.mark.parametrize("host", ["sandbox"], indirect=True)
 
 
@@ -56,7 +57,7 @@ def sleep() -> str:
 
 def require_root() -> None:
     if os.geteuid():
-        pytest.skip("switching users needs root")
+        skip_missing("root")
 
 
 def build_task(host: ProcessHarness, script: str, name: str = "a", **changes: Any) -> InstanceSpec:
@@ -197,7 +198,7 @@ async def test_task_whose_supervisor_dies_is_lost_and_never_repeated(host: Proce
 @only_sandbox
 async def test_cpu_is_capped(host: ProcessHarness) -> None:
     if not host.isolation.cgroups:
-        pytest.skip("cgroups need root or delegation")
+        skip_missing("a cgroup that this user can manage")
     spec = build_task(
         host, "echo ready; while :; do :; done", resources=Resources(cpu_millis=100, memory_bytes=64 * MIB)
     )
@@ -286,7 +287,7 @@ async def run_as_unprivileged_node() -> None:
 
 @pytest.mark.slow
 async def test_unprivileged_node_needs_a_sandbox_and_confines_tasks_with_it() -> None:
-    if not Path(sys.executable).resolve().is_relative_to("/usr"):
+    if not os.geteuid() and not all(each.stat().st_mode & 1 for each in _INTERPRETER.parents):
         skip_missing("a Python interpreter that every user can run")
     with create_public_directory() as directory:
         argv = (sys.executable, "-c", _UNPRIVILEGED_NODE, directory)

@@ -14,6 +14,7 @@ from iarnet.cli.doctor.checks import run_doctor_checks
 from iarnet.cli.doctor.result import DoctorCheckContext
 from iarnet.cli.main import app as program
 from iarnet.config.settings import load_settings
+from tests.contract.process_harness import require_sandbox
 
 
 @pytest.fixture
@@ -90,6 +91,12 @@ def test_node_with_cluster_needs_docker_only_if_configured(run_doctor):
     assert "looks for a Docker engine" in found["kubernetes"].fix
     found = run_doctor(kubernetes__kubeconfig="/no/config", docker__host="unix:///no/docker.sock")
     assert found["docker"].state == "fail"
+
+
+def test_reports_the_isolation_of_processes(run_doctor):
+    assert run_doctor()["process tasks"].message == str(require_sandbox())
+    unsandboxed = run_doctor(tasks__process__bubblewrap="missing")["process tasks"]
+    assert (unsandboxed.state, "Install bubblewrap" in unsandboxed.fix) == ("warn", True)
 
 
 def test_missing_ssh_is_warning(run_doctor):

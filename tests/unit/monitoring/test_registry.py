@@ -12,12 +12,14 @@ from activities.watches import WatchActivities
 from iarnet.errors import NotFound
 from iarnet.gateway.noop import NoopGateway
 from iarnet.models.activity_io import FollowProviderInput, ProviderEventBatch
+from iarnet.models.resources import Resources
 from iarnet.monitoring.provider_monitor import ProviderMonitor
 from iarnet.monitoring.registry import ProviderMonitorRegistry
 from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.providers.registry import ProviderRegistry
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from iarnet.store.sql import SqlStore
+from tests.contract.store.builders import spec
 from tests.unit.monitoring.conftest import clock
 
 
@@ -84,3 +86,15 @@ async def test_follows_provider_across_reattachment(
     assert cursors == sorted(set(cursors))
     assert not following.done()
     following.cancel()
+
+
+async def test_usage_of_another_provider_on_the_machine_is_not_foreign(
+    monitors: ProviderMonitorRegistry, store: SqlStore
+) -> None:
+    for id, machine in (("a", "local"), ("b", "local"), ("c", "")):
+        provider = MemoryProvider(id)
+        provider.info = provider.info.model_copy(update={"machine": machine})
+        await provider.deploy(spec(owner="here", resources=Resources(memory_bytes=20)))
+        await monitors.add(provider)
+    await monitors.measure("b")
+    assert [state.managed_usage.memory_bytes for state in await store.providers.list_states()][1:] == [20, 10]

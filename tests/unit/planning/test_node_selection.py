@@ -4,7 +4,7 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
-from iarnet.models.provider import ProviderHealth, ProviderInfo, ProviderState, ProviderStatus
+from iarnet.models.provider import ProviderCapabilities, ProviderHealth, ProviderInfo, ProviderState, ProviderStatus
 from iarnet.models.resources import GIB, Capacity, Resources
 from iarnet.planning.node_selection import PROVIDER_STALE_AFTER_S, choose_controlling_node, is_provider_stale
 
@@ -44,6 +44,13 @@ def provider_on(home: str, gib: int = 1, status: ProviderStatus = "active", age_
 def test_chooses_controlling_node(states: list[ProviderState], runs_on: str, ran_on: str, expected: str) -> None:
     runs, ran = ({f"docker-{home}" for home in homes.split()} for homes in (runs_on, ran_on))
     assert choose_controlling_node("me", states, runs, ran, NOW) == expected
+
+
+def test_node_that_runs_only_processes_controls_no_application() -> None:
+    bare = provider_on("here", gib=8)
+    info = bare.info.model_copy(update={"capabilities": ProviderCapabilities(workloads=("process",))})
+    states = [bare.model_copy(update={"info": info}), provider_on("there")]
+    assert choose_controlling_node("here", states, (), (), NOW) == "there"
 
 
 def test_provider_is_stale_after_a_minute() -> None:
