@@ -107,7 +107,7 @@ class MemberScope:
 
     def hold_lease(self, app: str) -> AbstractAsyncContextManager[PeerLease]:
         """Return the context in which anything is created for an application. See `LeaseService.hold`."""
-        self._require_offered()
+        self.require_offered()
         if refusal := self.find_control_refusal(app):
             raise refusal
         entry = self._controllers.find((self.scope.origin_id, app)) if self._as_adopter else None
@@ -143,17 +143,7 @@ class MemberScope:
         lease = await self._preview_task_lease()
         await wait_for_task_capacity(self.leases.accounting, lease, resources, CAPACITY_WAIT_S)
 
-    def refuse(self, refusal: Refusal | None, component: str = "") -> None:
-        """Raise `ProviderRefused` if there is a refusal."""
-        if refusal:
-            raise ProviderRefused(
-                f"Node {self.leases.policy.node} does not allow {refusal.request} for a peer.",
-                where=f"{component}.{refusal.field}".lstrip("."),
-                component=component,
-                hint="Remove the option, or run the component on one of the deploying node's own providers.",
-            )
-
-    def _require_offered(self) -> None:
+    def require_offered(self) -> None:
         """Refuse new work on a provider that the owner does not offer. What runs there can still be removed."""
         policy, capabilities = self.leases.policy, self.partition.shared.info.capabilities
         if not is_offered(capabilities, policy.workloads):
@@ -164,8 +154,18 @@ class MemberScope:
                 hint=f"Run the task elsewhere, or ask the operator of {policy.node} to set {setting}.",
             )
 
+    def refuse(self, refusal: Refusal | None, component: str = "") -> None:
+        """Raise `ProviderRefused` if there is a refusal."""
+        if refusal:
+            raise ProviderRefused(
+                f"Node {self.leases.policy.node} does not allow {refusal.request} for a peer.",
+                where=f"{component}.{refusal.field}".lstrip("."),
+                component=component,
+                hint="Remove the option, or run the component on one of the deploying node's own providers.",
+            )
+
     async def _preview_task_lease(self) -> PeerLease:
-        self._require_offered()
+        self.require_offered()
         if refusal := self.find_control_refusal(TASK_APP):
             raise refusal
         return await self.leases.preview(self.scope, self._member, TASK_APP)
@@ -245,6 +245,7 @@ class ScopedProvider:
 
     async def ensure_image(self, image: str, source: ImageSource | None = None) -> None:
         """Load or pull an image into the scope."""
+        self._scope.require_offered()
         self._leases.schedule_image_cleanup(self._scope.scope)  # postpones one that is about to run
         try:
             await require_image_store(self._provider).ensure_image(image, source)

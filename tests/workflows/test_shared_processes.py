@@ -37,7 +37,8 @@ async def open_scope(
 
 async def test_owner_refuses_processes_by_default(client: Client, tmp_path: Path) -> None:
     async with open_scope(client, tmp_path, processes=False) as (owner, scope):
-        for call in (scope.deploy(PROCESS, {}), scope.reserve_task(PROCESS.name, PROCESS.resources)):
+        reservation = scope.reserve_task(PROCESS.name, PROCESS.resources)
+        for call in (scope.deploy(PROCESS, {}), reservation, scope.provider.ensure_image("any")):
             with pytest.raises(ProviderRefused, match="does not offer local-process") as error:
                 await call
             assert error.value.where == "sharing.processes"
