@@ -66,8 +66,11 @@ def release_task(work_dir: Path) -> None:
 def test_node_without_docker_runs_a_process_task(start_node: StartNode, work_dir: Path) -> None:
     node = start_node()
     wait_for_provider(node, "local-process")
-    done = node.cli("run", "--type", "process", "sh", "-c", f"echo hello; cat {node.data}/token 2>/dev/null; exit 3")
+    (node.directory / "in.txt").write_text("hello\n")
+    script = f'tee "$IARNET_OUTPUT_DIR/copy" < "$IARNET_INPUT_DIR/in.txt"; cat {node.data}/token 2>/dev/null; exit 3'
+    done = node.cli("run", "--type", "process", "--input", "in.txt", "--output", "out", "sh", "-c", script)
     assert (done.code, done.out) == (3, "hello\n"), done.err
+    assert (node.directory / "out/copy").read_text() == "hello\n"
     assert "bubblewrap" in node.ok("providers", "test", "local-process").out
 
     many_files = "for i in $(seq 8); do head -c 1000000 /dev/zero > $i; done; sleep 280"

@@ -63,7 +63,7 @@ def build_machine(mib: int, reserved_mib: int = 0) -> list[ProviderState]:
 
 
 def build_process(mib: int) -> TaskSpec:
-    return build_spec(mib).model_copy(update={"type": "process"})
+    return build_spec(mib).model_copy(update={"type": "process", "image": "", "command": ("true",)})
 
 
 def test_providers_of_one_machine_share_its_capacity_and_its_queue() -> None:
