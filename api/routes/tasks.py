@@ -11,6 +11,7 @@ from api.access import authorize
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import PrincipalDep, require
+from api.schemas.requests import PlainText
 from api.streaming.sse import sse_openapi_responses, sse_response
 from iarnet.errors import AlreadyExists, Conflict, DependencyCycle, InsufficientCapacity, InvalidInput, NotFound
 from iarnet.models.access import Principal, Resource
@@ -92,9 +93,10 @@ async def list_tasks(
     state: Annotated[tuple[TaskState, ...], Query(description="Only tasks in one of these states.")] = (),
     limit: Annotated[int, Query(ge=1, le=1000)] = 100,
     before: Annotated[TaskId | None, Query(description="Only tasks that are older than this one.")] = None,
+    search: Annotated[PlainText, Query(max_length=64, description="Only tasks whose ID or name contains this.")] = "",
 ) -> TaskPage:
     """Return tasks, newest first."""
-    found = await context.store.tasks.list_tasks(state, limit + 1, before)
+    found = await context.store.tasks.list_tasks(state, limit + 1, before, search.strip().lower())
     counts = {str(name): count for name, count in (await context.store.tasks.count_states()).items()}
     return TaskPage(tasks=found[:limit], counts=counts, next=found[limit - 1].id if len(found) > limit else None)
 

@@ -744,9 +744,16 @@ class TaskRepository(Protocol):
         ...
 
     async def list_tasks(
-        self, states: Collection[TaskState] = (), limit: int | None = None, before: str | None = None
+        self,
+        states: Collection[TaskState] = (),
+        limit: int | None = None,
+        before: str | None = None,
+        search: str = "",
     ) -> list[Task]:
-        """Return the tasks in any of `states`, newest first. Raises `NotFound` unless the task `before` exists."""
+        """Return the tasks in any of `states` whose ID or name contains `search`, newest first.
+
+        Raises `NotFound` unless the task `before` exists.
+        """
         ...
 
     async def count_states(self) -> dict[TaskState, int]:

@@ -2,8 +2,9 @@
 
 from collections.abc import Callable, Collection, Mapping, Sequence
 from datetime import datetime
+from itertools import islice
 
-from sqlalchemy import Connection, bindparam, case, delete, func, select, update
+from sqlalchemy import Connection, Text, bindparam, case, delete, func, select, type_coerce, update
 
 from iarnet.errors import AlreadyExists, Conflict, NotFound
 from iarnet.models.provider import ProviderState
@@ -53,18 +54,29 @@ class SqlTaskRepository:
         return await self._database.read(lambda connection: _require(connection, task_id))
 
     async def list_tasks(
-        self, states: Collection[TaskState] = (), limit: int | None = None, before: str | None = None
+        self,
+        states: Collection[TaskState] = (),
+        limit: int | None = None,
+        before: str | None = None,
+        search: str = "",
     ) -> list[Task]:
         """Read tasks in the reverse order of their submission."""
 
         def work(connection: Connection) -> list[Task]:
-            query = _TASKS.order_by(_task.number.desc()).limit(limit)
+            query = _TASKS.order_by(_task.number.desc())
             if states:
                 query = query.where(_task.state.in_(states))
             if before is not None:
                 _require(connection, before)
                 query = query.where(_task.number < select_rows(connection, _NUMBERS, id=before).scalar_one())
-            return [*connection.execute(query).scalars()]
+            if not search:
+                return [*connection.execute(query.limit(limit)).scalars()]
+            # The name is inside the document, so the database only narrows the candidates.
+            query = query.where(type_coerce(_task.task, Text).contains(search, autoescape=True))
+            with connection.execute(query) as rows:
+                return [
+                    *islice((t for t in rows.scalars() if search in t.id or search in (t.spec.name or "")), limit)
+                ]
 
         return await self._database.read(work)
 

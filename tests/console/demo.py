@@ -20,6 +20,7 @@ from tests.contract.docker_engine import engine_url
 from tests.e2e.busybox import application, server, worker
 from tests.e2e.harness import HTTP, NodeProcess, run_node
 from tests.e2e.repository import example
+from tests.e2e.tasks import describe_script, submit
 from tests.e2e.test_peer_commands import find_free_address
 from tests.integration.test_git import GitHandler, GitHttpServer
 
@@ -110,6 +111,17 @@ def add_peer(node: NodeProcess, peer: NodeProcess, repositories: Path, base_url:
     run_command(node, "apps", "edit", "reports", "--description", "Renders the nightly sales reports")
 
 
+def submit_tasks(node: NodeProcess) -> None:
+    """Submit tasks that succeed, fail, keep running and wait."""
+    submit(
+        node,
+        describe_script("echo 12 tables copied", name="backup"),
+        describe_script("echo 'orders.csv: no such file' >&2; exit 2", name="import-orders", retries=1),
+        describe_script("echo rendering; sleep 3600", name="render", count=2, timeout_s=0),
+        describe_script("echo published", name="publish", depends_on=["render"]),
+    )
+
+
 def send_traffic(address: str, stopped: threading.Event) -> None:
     """Send a few requests per second to the shop, at a varying rate, until `stopped` is set."""
     for path in itertools.cycle(("/", "/api/products", "/api/orders", "/status")):
@@ -135,6 +147,7 @@ def main() -> None:
             deploy_shop(node, repositories, f"{host}/acme")
             threading.Thread(target=send_traffic, args=(node.address("shop", "web"), stopped), daemon=True).start()
             deploy_small_applications(node, repositories, f"{host}/acme")
+            submit_tasks(node)
             with run_demo_node(directory / PEER_NODE) as peer:
                 add_peer(node, peer, repositories, f"{host}/acme")
                 print(f"Ready: {node.url}/ui/#token={node.token}", flush=True)

@@ -41,10 +41,13 @@ def list_tasks(
     ] = None,
     limit: Annotated[int, typer.Option(metavar="N", help="The most tasks to list.", min=1, max=1000)] = 50,
     before: Annotated[str | None, typer.Option(metavar="ID", help="Only tasks that are older than this one.")] = None,
+    search: Annotated[
+        str | None, typer.Option(metavar="TEXT", help="Only tasks whose ID or name contains it.")
+    ] = None,
 ) -> None:
     """List tasks, newest first."""
     session = get_session(ctx)
-    found = session.client.get("tasks", state=states or None, limit=limit, before=before)
+    found = session.client.get("tasks", state=states or None, limit=limit, before=before, search=search)
     if session.output.json or not found["tasks"]:
         return session.output.print_result(found, "No tasks.")
     columns = ("id", "name", "type", "state", "exit code", "provider", "submitted", "runs")

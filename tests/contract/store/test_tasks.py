@@ -32,6 +32,16 @@ async def test_repeated_submission_returns_the_first_and_a_changed_one_is_refuse
     assert await store.tasks.count_states() == {"queued": 2}
 
 
+async def test_search_matches_only_names_and_ids(store: SqlStore) -> None:
+    specs = build_spec(name="night-run", count=2), build_spec(env={"WHEN": "night"})
+    first, second, other = await store.tasks.submit(build_tasks(*specs))
+    assert await store.tasks.list_tasks(search="night") == [second, first]
+    assert await store.tasks.list_tasks(limit=1, search="night") == [second]
+    assert await store.tasks.list_tasks(before=second.id, search="night") == [first]
+    assert await store.tasks.list_tasks(search=other.id[1:]) == [other]
+    assert await store.tasks.list_tasks(search="%") == []
+
+
 async def test_concurrent_assignments_respect_the_ledger_and_the_slots(store: SqlStore) -> None:
     tasks = await store.tasks.submit(build_tasks(build_spec(count=6)))
     assert await store.tasks.assign(tasks[0].id, PROVIDER, 1)

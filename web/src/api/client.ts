@@ -8,7 +8,8 @@ import { token, tokenRejected } from "./token";
 export type Schemas = components["schemas"];
 
 /** The routes that change nothing, and use POST only because they take a body. */
-const READ_ONLY_POSTS = /^\/api\/v1\/(connection-tests|refs|replay|apps\/[^/]+\/(draft|export|plan))$/;
+const READ_ONLY_POSTS =
+  /^\/api\/v1\/(connection-tests|refs|replay|task-templates\/[^/]+\/render|apps\/[^/]+\/(draft|export|plan))$/;
 
 /**
  * Send a request with the token. A rejected token signs the user out.

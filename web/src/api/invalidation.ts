@@ -3,11 +3,11 @@ import type { Query, QueryClient, QueryKey } from "@tanstack/react-query";
 /** A message of `WS /api/v1/changes`. OpenAPI cannot describe WebSocket messages. */
 export interface ChangeMessage {
   reset?: boolean;
-  changes?: { kind: "app" | "provider" | "peer" | "task"; name: string }[];
+  changes?: { kind: "app" | "provider" | "peer" | "task" | "task_template"; name: string }[];
 }
 
-const LIVE_KEYS: readonly unknown[] = ["node", "apps", "app", "providers", "peers", "tasks", "task"];
-const LIST_KEYS = { app: "apps", provider: "providers", peer: "peers", task: "tasks" };
+const LIVE_KEYS: readonly unknown[] = ["node", "apps", "app", "providers", "peers", "tasks", "task", "task-templates"];
+const LIST_KEYS = { app: "apps", provider: "providers", peer: "peers", task: "tasks", task_template: "task-templates" };
 
 /** Return whether a message makes the query with this key stale. */
 export function isAffected(key: QueryKey, message: ChangeMessage): boolean {

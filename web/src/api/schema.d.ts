@@ -10999,7 +10999,7 @@ export interface components {
          *         cloud_init: User data for cloud-init, either a `#cloud-config` document or a script. It is stored with the
          *             task in plain text, and applied before the task's command runs.
          *         boot_timeout_s: The time within which cloud-init must start in the guest. Zero means no limit, which a guest
-         *             without cloud-init needs, and null selects `vm.boot_timeout`.
+         *             without cloud-init needs, and null selects `tasks.vm.boot_timeout`.
          */
         VmOptions: {
             /**
@@ -11429,7 +11429,7 @@ export interface components {
          *         cloud_init: User data for cloud-init, either a `#cloud-config` document or a script. It is stored with the
          *             task in plain text, and applied before the task's command runs.
          *         boot_timeout_s: The time within which cloud-init must start in the guest. Zero means no limit, which a guest
-         *             without cloud-init needs, and null selects `vm.boot_timeout`.
+         *             without cloud-init needs, and null selects `tasks.vm.boot_timeout`.
          */
         VmOptionsInput: {
             /**
@@ -16011,6 +16011,8 @@ export interface operations {
                 limit?: number;
                 /** @description Only tasks that are older than this one. */
                 before?: string;
+                /** @description Only tasks whose ID or name contains this. */
+                search?: string;
             };
             header?: never;
             path?: never;

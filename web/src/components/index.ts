@@ -16,5 +16,6 @@ export * from "./States";
 export * from "./StatusBadge";
 export * from "./Table";
 export * from "./Tabs";
+export * from "./TemporalLink";
 export * from "./Tooltip";
 export * from "./toast";

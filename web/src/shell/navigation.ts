@@ -1,10 +1,11 @@
-import { Activity, Boxes, FolderGit2, LayoutDashboard, Network, Server } from "lucide-react";
+import { Activity, Boxes, FolderGit2, LayoutDashboard, ListChecks, Network, Server } from "lucide-react";
 
 /** The top-level pages, in the order of the sidebar. */
 export const NAVIGATION = [
   { name: "overview", to: "/", icon: LayoutDashboard },
   { name: "apps", to: "/apps", icon: Boxes },
   { name: "import", to: "/import", icon: FolderGit2 },
+  { name: "tasks", to: "/tasks", icon: ListChecks },
   { name: "resources", to: "/resources", icon: Server },
   { name: "network", to: "/network", icon: Network },
   { name: "status", to: "/status", icon: Activity },

@@ -14,6 +14,7 @@ export const en = {
   connectionHint: "Check that the node is running. The console reconnects automatically.",
   interrupted: "The connection failed before the node confirmed this change.",
   interruptedHint: "Check whether the change took effect. If it did not, try again.",
+  temporal: "Open in Temporal",
   status: {
     idle: "Idle",
     deploying: "Deploying",

@@ -17,6 +17,7 @@ export const zh: Translation<typeof en> = {
   connectionHint: "请检查节点是否在运行。控制台会自动重连。",
   interrupted: "节点确认此更改之前，连接已中断。",
   interruptedHint: "请检查更改是否已生效；如未生效，请重试。",
+  temporal: "在 Temporal 中打开",
   status: {
     idle: "未部署",
     deploying: "部署中",

@@ -2,6 +2,7 @@ import { ArrowDownToLine, ChevronDown, ChevronUp, Clock, Download, ListFilter, W
 import { type ComponentProps, type ReactNode, useDeferredValue, useMemo, useState } from "react";
 import { Button, EmptyState, IconButton, SearchInput } from "@/components";
 import { cn } from "@/lib/cn";
+import { saveFile } from "@/lib/download";
 import { formatNumber } from "@/lib/format";
 import { LogList } from "./LogList";
 import { formatLogFile, type LogLine } from "./lines";
@@ -184,7 +185,5 @@ function modulo(value: number, divisor: number): number {
 }
 
 function download(fileName: string, lines: readonly LogLine[]): void {
-  const url = URL.createObjectURL(new Blob([formatLogFile(lines)], { type: "text/plain" }));
-  Object.assign(document.createElement("a"), { href: url, download: fileName }).click();
-  URL.revokeObjectURL(url);
+  saveFile(fileName, new Blob([formatLogFile(lines)], { type: "text/plain" }));
 }

@@ -1,4 +1,5 @@
 export { parseAnsi } from "./ansi";
+export { INITIAL_STREAM, LogBuffer, type LogStream, RECONNECT_DELAY_MS } from "./buffer";
 export { LogViewer } from "./LogViewer";
 export { type LogLine, MAX_LINES, toLogLines } from "./lines";
-export { type LogStream, useLogStream } from "./useLogStream";
+export { useLogStream } from "./useLogStream";

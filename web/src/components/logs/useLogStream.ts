@@ -1,26 +1,8 @@
 import { useEffect, useState } from "react";
-import { flushSync } from "react-dom";
 import type { Schemas } from "@/api/client";
-import { CONNECTION_FAILED, toProblem } from "@/api/errors";
 import { streamEvents } from "@/api/sse";
+import { INITIAL_STREAM, LogBuffer, type LogStream, RECONNECT_DELAY_MS } from "./buffer";
 import { LogCursors } from "./cursors";
-import { appendLines, type LogLine, toLogLine } from "./lines";
-
-const FLUSH_INTERVAL_MS = 150;
-const MAX_PENDING_LINES = 10_000;
-const RECONNECT_DELAY_MS = 2000;
-
-/** A followed log. It has `ended` while the application is stopped, and resumes when it starts. */
-export interface LogStream {
-  lines: readonly LogLine[];
-  state: "connecting" | "live" | "reconnecting" | "ended" | "failed";
-  /** Whether the oldest lines were dropped to limit memory. */
-  truncated: boolean;
-  /** The instances whose logs could not be read. */
-  problems: readonly Schemas["LogProblem"][];
-  /** Why the stream has `failed`. It is still tried again. */
-  error?: unknown;
-}
 
 interface LogSource {
   app: string;
@@ -29,18 +11,15 @@ interface LogSource {
   tail?: number;
 }
 
-const INITIAL: LogStream = { lines: [], truncated: false, state: "connecting", problems: [] };
-const LIVE = { state: "live", problems: [], error: undefined } as const;
-
 /** Follow an application's logs. A lost connection resumes without gaps or duplicates. */
 export function useLogStream({ app, component = "", tail = 1000 }: LogSource): LogStream {
-  const [stream, setStream] = useState(INITIAL);
+  const [stream, setStream] = useState(INITIAL_STREAM);
   useEffect(() => {
     const abort = new AbortController();
     void followLogs({ app, component, tail }, abort.signal, setStream);
     return () => {
       abort.abort();
-      setStream(INITIAL);
+      setStream(INITIAL_STREAM);
     };
   }, [app, component, tail]);
   return stream;
@@ -48,29 +27,10 @@ export function useLogStream({ app, component = "", tail = 1000 }: LogSource): L
 
 async function followLogs({ app, ...source }: LogSource, signal: AbortSignal, publish: (stream: LogStream) => void) {
   const cursors = new LogCursors();
-  let stream = INITIAL;
-  let published = stream;
-  let pending: LogLine[] = [];
-  let id = 0;
-  const merge = () => {
-    if (!pending.length) return;
-    const lines = appendLines(stream.lines, pending);
-    stream = { ...stream, lines, truncated: lines.length < id };
-    pending = [];
-  };
-  const flush = () => {
-    if (signal.aborted) return;
-    const started = performance.now();
-    merge();
-    if (stream !== published) flushSync(() => publish(stream));
-    published = stream;
-    // An update takes longer as lines accumulate. It must leave most of the time to reading and to the user.
-    setTimeout(flush, Math.max(FLUSH_INTERVAL_MS, 4 * (performance.now() - started)));
-  };
-  setTimeout(flush, FLUSH_INTERVAL_MS);
+  const buffer = new LogBuffer(signal, publish);
   const onOpen = () => {
     // The stream of a stopped application opens and ends at once.
-    if (stream.state !== "ended") stream = { ...stream, ...LIVE };
+    if (buffer.stream.state !== "ended") buffer.setState("live");
   };
 
   while (!signal.aborted) {
@@ -78,16 +38,13 @@ async function followLogs({ app, ...source }: LogSource, signal: AbortSignal, pu
     const path = `/api/v1/apps/${encodeURIComponent(app)}/logs`;
     try {
       for await (const { data } of streamEvents<Schemas["LogEntry" | "LogProblem"]>(path, { signal, query, onOpen })) {
-        if (stream.state !== "live") stream = { ...stream, ...LIVE };
-        if ("code" in data) stream = addProblem(stream, data);
-        else if (cursors.accept(data)) pending.push(toLogLine(data, id++));
-        // Timers barely run in a background tab.
-        if (pending.length >= MAX_PENDING_LINES) merge();
+        buffer.setState("live");
+        if ("code" in data) buffer.stream = addProblem(buffer.stream, data);
+        else if (cursors.accept(data)) buffer.append(data);
       }
-      stream = { ...stream, state: "ended", problems: [], error: undefined };
+      buffer.setState("ended");
     } catch (error) {
-      const offline = toProblem(error).code === CONNECTION_FAILED;
-      stream = { ...stream, state: offline ? "reconnecting" : "failed", error: offline ? undefined : error };
+      buffer.fail(error);
     }
     await new Promise((resolve) => setTimeout(resolve, RECONNECT_DELAY_MS));
   }

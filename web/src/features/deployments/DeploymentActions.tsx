@@ -1,8 +1,7 @@
 import { useMutation, useQuery } from "@tanstack/react-query";
-import { ArrowUpRight, Ban, Ellipsis, History, RotateCw, SlidersHorizontal } from "lucide-react";
+import { Ban, Ellipsis, History, RotateCw, SlidersHorizontal } from "lucide-react";
 import { useState } from "react";
 import { api, unwrap } from "@/api/client";
-import { nodeQuery } from "@/api/queries";
 import {
   Alert,
   Button,
@@ -14,9 +13,9 @@ import {
   DropdownMenu,
   LoadingState,
   QueryState,
+  TemporalLink,
   toast,
 } from "@/components";
-import { isHttpUrl } from "@/lib/url";
 import { type ChangeRun, useFollowRun } from "./follow";
 import { useT } from "./locales";
 import type { Deployment, Progress } from "./queries";
@@ -102,23 +101,6 @@ export function DeploymentActions({ deployment, progress, retryable }: Deploymen
         <ReplayResult run={deployment} />
       </Dialog>
     </div>
-  );
-}
-
-/** Show a link to a run in Temporal's web UI, if the node knows its address. */
-export function TemporalLink({ run }: { run: ChangeRun }) {
-  const t = useT();
-  const node = useQuery(nodeQuery).data;
-  if (!node || !isHttpUrl(node.temporal_ui)) return null;
-  const path = ["namespaces", node.namespace, "workflows", run.workflow_id, run.run_id, "history"];
-  const href = [node.temporal_ui.replace(/\/+$/, ""), ...path.map(encodeURIComponent)].join("/");
-  return (
-    <Button asChild>
-      <a href={href} target="_blank" rel="noopener noreferrer">
-        {t("actions.temporal")}
-        <ArrowUpRight />
-      </a>
-    </Button>
   );
 }
 

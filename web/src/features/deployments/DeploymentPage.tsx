@@ -14,12 +14,13 @@ import {
   RelativeTime,
   Spinner,
   StatusBadge,
+  TemporalLink,
 } from "@/components";
 import { appQuery } from "@/features/app/queries";
 import { formatCommit } from "@/lib/format";
 import { BuildOutput } from "./BuildOutput";
 import { ComponentsCard } from "./ComponentsCard";
-import { DeploymentActions, TemporalLink } from "./DeploymentActions";
+import { DeploymentActions } from "./DeploymentActions";
 import { Duration } from "./Duration";
 import { FailureCard } from "./FailureCard";
 import { getDeploymentPath } from "./follow";

@@ -2,6 +2,7 @@ import { useQuery } from "@tanstack/react-query";
 import { FolderGit2, Plus } from "lucide-react";
 import { Link } from "react-router";
 import { Button, Card, EmptyState, Page, PageHeader } from "@/components";
+import { RecentTasksCard } from "@/features/tasks/RecentTasksCard";
 import { CapacityCard } from "./CapacityCard";
 import { DeploymentsCard, FailuresCard } from "./DeploymentCards";
 import { HealthCard } from "./HealthCard";
@@ -43,6 +44,7 @@ export default function OverviewPage() {
         {!isEmpty && <DeploymentsCard />}
         {!isEmpty && <FailuresCard />}
       </div>
+      <RecentTasksCard />
       <UsageCard />
     </Page>
   );

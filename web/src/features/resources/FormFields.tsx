@@ -1,5 +1,5 @@
 import { ChevronRight } from "lucide-react";
-import type { ReactNode } from "react";
+import { type ReactNode, useState } from "react";
 import { Field, Input, Textarea } from "@/components";
 import type { Details, FormErrors, OptionKey } from "./form";
 import { useT } from "./locales";
@@ -66,10 +66,19 @@ export function DetailFields({ details, errors, onChange }: DetailFieldsProps) {
   );
 }
 
-/** Show fields that are collapsed at first. */
-export function FieldGroup({ title, children }: { title: string; children: ReactNode }) {
+/** Show fields that are collapsed at first, unless `startOpen` is set. */
+export function FieldGroup({
+  title,
+  startOpen,
+  children,
+}: {
+  title: string;
+  startOpen?: boolean;
+  children: ReactNode;
+}) {
+  const [open] = useState(startOpen);
   return (
-    <details className="group">
+    <details open={open} className="group">
       <summary className="flex w-fit list-none items-center gap-1 rounded-sm text-[13px] font-medium text-muted hover:text-fg">
         <ChevronRight className="size-4 transition-transform group-open:rotate-90" />
         {title}

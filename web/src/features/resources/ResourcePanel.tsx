@@ -27,6 +27,8 @@ interface ResourcePanelProps extends Omit<ResourceActions, "onOpen"> {
   onClose: () => void;
 }
 
+const CONFIG_SECTIONS: Partial<Record<Resource["type"], string>> = { process: "tasks.process", qemu: "tasks.vm" };
+
 /** Show a resource's capacity, what runs on it, its usage history and its description. */
 export function ResourcePanel({ resource, onClose, onEdit, onDelete }: ResourcePanelProps) {
   const t = useT();
@@ -71,7 +73,9 @@ export function ResourcePanel({ resource, onClose, onEdit, onDelete }: ResourceP
       {test.data && <TestResult id={id} health={test.data} />}
       {resource.problem && test.data?.reachable !== false && <Problem error={describeProblem(resource)} />}
       {isConfigured(resource) && (
-        <p className="text-xs text-muted">{t("panel.configured", { section: resource.type })}</p>
+        <p className="text-xs text-muted">
+          {t("panel.configured", { section: CONFIG_SECTIONS[resource.type] ?? resource.type })}
+        </p>
       )}
       <PanelSection title={t("panel.capacity")}>
         <div className="grid gap-x-6 gap-y-3 sm:grid-cols-2">

@@ -1,10 +1,24 @@
 import { useQuery } from "@tanstack/react-query";
-import { Box, CornerDownRight, Languages, LogOut, Play, Plus, Rocket, RotateCw, Square, SunMoon } from "lucide-react";
+import {
+  Box,
+  CornerDownRight,
+  Languages,
+  ListChecks,
+  ListOrdered,
+  LogOut,
+  Play,
+  Plus,
+  Rocket,
+  RotateCw,
+  Square,
+  SunMoon,
+} from "lucide-react";
 import { useMatch, useNavigate } from "react-router";
 import { api, type Schemas, unwrap } from "@/api/client";
 import { type Action, getRunAction, isActive, isChanging } from "@/features/app/lifecycle";
 import { useT as useAppT } from "@/features/app/locales";
 import { en as appMessages } from "@/features/app/locales/en";
+import { getTaskName } from "@/features/tasks/tasks";
 import { languageChoice } from "@/i18n";
 import { themeChoice } from "@/lib/theme";
 import { useT } from "../locales";
@@ -21,11 +35,12 @@ export interface PendingAction {
   app: string;
 }
 
-const MAX_PER_GROUP = 8;
+const MAX_PER_GROUP = 10;
 const TABS = Object.keys(appMessages.tab).filter((tab) => tab !== "overview") as (keyof typeof appMessages.tab)[];
 const ACTION_ICONS = { deploy: Rocket, start: Play, restart: RotateCw, stop: Square };
 const SHORTCUTS = [
   { name: "import", to: "/import" },
+  { name: "newTask", to: "/tasks/new" },
   { name: "addResource", to: "/resources?dialog=add" },
   { name: "addPeer", to: "/network?dialog=add" },
   { name: "createToken", to: "/network?dialog=token" },
@@ -41,6 +56,11 @@ export function useCommandGroups(search: string, apps: readonly App[], confirm: 
     queryKey: ["peers", "membership"],
     queryFn: () => unwrap(api.GET("/api/v1/network")),
   });
+  // Not a live key: entries must not move while the user selects one.
+  const { data: tasks = [] } = useQuery({
+    queryKey: ["palette", "tasks"],
+    queryFn: async () => (await unwrap(api.GET("/api/v1/tasks"))).tasks,
+  });
   // Only an admin node of a network issues join tokens.
   const shortcuts = SHORTCUTS.filter(({ name }) => name !== "createToken" || membership?.role === "admin");
   const subjects = [
@@ -49,7 +69,7 @@ export function useCommandGroups(search: string, apps: readonly App[], confirm: 
   ];
   const link = (to: string) => ({ id: to, run: () => navigate(to) });
 
-  const groups: Record<"apps" | "pages" | "actions" | "preferences", Command[]> = {
+  const groups: Record<"apps" | "pages" | "tasks" | "actions" | "preferences", Command[]> = {
     apps: apps.map(({ name, title }) => ({
       ...link(`/apps/${name}`),
       label: name,
@@ -58,11 +78,20 @@ export function useCommandGroups(search: string, apps: readonly App[], confirm: 
     })),
     pages: [
       ...NAVIGATION.map(({ name, to, icon }) => ({ ...link(to), label: t(`nav.${name}`), keywords: name, icon })),
+      ...(search.trim()
+        ? [{ ...link("/tasks/queue"), label: t("palette.queue"), keywords: "queue", icon: ListOrdered }]
+        : []),
       ...(search.trim() ? TABS : []).flatMap((tab) => {
         const shared = { label: appT(`tab.${tab}`), keywords: tab, icon: CornerDownRight };
         return subjects.map(({ name }) => ({ ...link(`/apps/${name}/${tab}`), ...shared, detail: name }));
       }),
     ],
+    tasks: (search.trim() ? tasks : []).map((task) => ({
+      ...link(`/tasks/${task.id}`),
+      label: getTaskName(task),
+      detail: task.spec.name ? task.id : task.spec.image,
+      icon: ListChecks,
+    })),
     actions: [
       ...subjects.flatMap((app) =>
         listActions(app).map((action) => ({
@@ -103,7 +132,7 @@ export function useCommandGroups(search: string, apps: readonly App[], confirm: 
     ],
   };
   const order = search.trim() ? (["apps", "pages"] as const) : (["pages", "apps"] as const);
-  return ([...order, "actions", "preferences"] as const)
+  return ([...order, "actions", "tasks", "preferences"] as const)
     .map((name) => ({ name, commands: searchCommands(groups[name], search).slice(0, MAX_PER_GROUP) }))
     .filter(({ commands }) => commands.length > 0);
 }

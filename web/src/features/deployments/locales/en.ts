@@ -35,7 +35,6 @@ export const en = {
     retryWithChanges: "Retry with changes",
     cancel: "Cancel deployment",
     replay: "Replay",
-    temporal: "Open in Temporal",
     commands: "Copy as CLI command",
     copyRetry: "Copy the retry command",
     copyCancel: "Copy the cancel command",

@@ -38,7 +38,6 @@ export const zh: Translation<typeof en> = {
     retryWithChanges: "修改后重试",
     cancel: "取消部署",
     replay: "重放",
-    temporal: "在 Temporal 中打开",
     commands: "复制为 CLI 命令",
     copyRetry: "复制重试命令",
     copyCancel: "复制取消命令",

@@ -1,0 +1,257 @@
+import { useQuery } from "@tanstack/react-query";
+import { KeyRound, Plus, X } from "lucide-react";
+import { type ReactNode, useId } from "react";
+import { api, unwrap } from "@/api/client";
+import {
+  Button,
+  Checkbox,
+  Field,
+  IconButton,
+  InlineCode,
+  Input,
+  QueryState,
+  Select,
+  Skeleton,
+  Textarea,
+} from "@/components";
+import { formatNumber } from "@/lib/format";
+import {
+  checkVariable,
+  type FormErrors,
+  isApplicable,
+  NUMBER_RANGES,
+  type NumberName,
+  type TaskForm,
+  type TextName,
+  type Variable,
+} from "./form";
+import { useT } from "./locales";
+import { candidatesQuery, providersQuery } from "./queries";
+import { getTaskName } from "./tasks";
+
+/** The form's input, its problems, and the function that changes it. */
+export interface FormState {
+  form: TaskForm;
+  errors: FormErrors;
+  change: (changes: Partial<TaskForm>) => void;
+}
+
+interface TextFieldProps {
+  state: FormState;
+  name: TextName | NumberName;
+  hint?: string;
+  placeholder?: string;
+  /** Makes it a multiline input. */
+  rows?: number;
+  className?: string;
+}
+
+/** Show the input for a text or a number, unless it does not apply to the task's type. */
+export function TextField({
+  state: { form, errors, change },
+  name,
+  hint,
+  placeholder,
+  rows,
+  className,
+}: TextFieldProps) {
+  const t = useT();
+  if (!isApplicable(name, form.type)) return null;
+  const range = name in NUMBER_RANGES ? NUMBER_RANGES[name as NumberName] : undefined;
+  const problem = errors[name];
+  const error =
+    problem && t(`errors.${range?.[2] ? "whole" : problem}`, range && { min: range[0], max: formatNumber(range[1]) });
+  const control = {
+    placeholder,
+    autoCapitalize: "none",
+    value: form[name],
+    onChange: (event: { target: { value: string } }) => change({ [name]: event.target.value }),
+  };
+  return (
+    <Field label={t(`fields.${name}`)} hint={hint && <InlineCode text={hint} />} error={error} className={className}>
+      {rows ? (
+        <Textarea {...control} rows={rows} className="font-mono text-[13px]" />
+      ) : (
+        // A phone's numeric keyboard has no minus sign.
+        <Input
+          {...control}
+          inputMode={range && range[0] >= 0 ? "decimal" : undefined}
+          className={range ? undefined : "font-mono text-[13px]"}
+        />
+      )}
+    </Field>
+  );
+}
+
+/** Label several controls together. */
+export function FieldSet({ label, hint, children }: { label: string; hint?: string; children: ReactNode }) {
+  return (
+    <fieldset className="flex min-w-0 flex-col gap-1.5">
+      <legend className="mb-1.5 text-[13px] font-medium">{label}</legend>
+      {children}
+      {hint && (
+        <p className="text-xs text-muted">
+          <InlineCode text={hint} />
+        </p>
+      )}
+    </fieldset>
+  );
+}
+
+/** Show a row for each environment variable, whose value is either text or a stored secret. */
+export function VariableFields({ state: { form, errors, change } }: { state: FormState }) {
+  const t = useT();
+  const errorId = useId();
+  const { variables } = form;
+  const secrets = useQuery({
+    queryKey: ["secrets"],
+    queryFn: () => unwrap(api.GET("/api/v1/secrets")),
+    enabled: variables.some(({ isSecret }) => isSecret),
+  });
+  const update = (index: number, changes: Partial<Variable>) =>
+    change({ variables: variables.map((each, at) => (at === index ? { ...each, ...changes } : each)) });
+  const add = (isSecret: boolean) => change({ variables: [...variables, { name: "", value: "", isSecret }] });
+  return (
+    <div className="flex flex-col gap-2">
+      {variables.map(({ name, value, isSecret }, index) => {
+        const number = index + 1;
+        const problem = errors.variables && checkVariable(variables, index);
+        const mark = (kind: typeof problem) =>
+          problem === kind && { "aria-invalid": true, "aria-describedby": errorId };
+        return (
+          <div key={index} className="grid grid-cols-[2fr_3fr_auto] gap-2">
+            <Input
+              autoFocus={!name && !value}
+              aria-label={t("form.variableName", { number })}
+              {...mark("variables")}
+              placeholder="NAME"
+              className="font-mono text-[13px]"
+              value={name}
+              onChange={(event) => update(index, { name: event.target.value.trim() })}
+            />
+            {isSecret ? (
+              <Select
+                aria-label={t("form.variableSecret", { number })}
+                {...mark("secret")}
+                value={value}
+                onChange={(event) => update(index, { value: event.target.value })}
+              >
+                <option value="">{t("form.chooseSecret")}</option>
+                {[...new Set([...(secrets.data?.names ?? []), value])].filter(Boolean).map((secret) => (
+                  <option key={secret}>{secret}</option>
+                ))}
+              </Select>
+            ) : (
+              <Textarea
+                rows={1}
+                aria-label={t("form.variableValue", { number })}
+                className="field-sizing-content max-h-32 min-h-8 resize-none py-1.25 font-mono text-[13px] leading-5"
+                value={value}
+                onChange={(event) => update(index, { value: event.target.value })}
+              />
+            )}
+            <IconButton
+              label={t("form.removeVariable", { number })}
+              onClick={() => change({ variables: variables.toSpliced(index, 1) })}
+            >
+              <X />
+            </IconButton>
+          </div>
+        );
+      })}
+      {errors.variables && (
+        <p id={errorId} role="alert" className="text-xs text-danger">
+          {t(`errors.${errors.variables}`)}
+        </p>
+      )}
+      <div className="flex flex-wrap gap-2">
+        <Button size="sm" onClick={() => add(false)}>
+          <Plus />
+          {t("form.addVariable")}
+        </Button>
+        <Button size="sm" onClick={() => add(true)}>
+          <KeyRound />
+          {t("form.addSecret")}
+        </Button>
+      </div>
+      <p className="text-xs text-muted">
+        <InlineCode text={t("hints.variables")} />
+      </p>
+    </div>
+  );
+}
+
+/** Show a checkbox for each resource that runs the task's type, and for any other that is selected. */
+export function ResourceChoice({ state: { form, change } }: { state: FormState }) {
+  const t = useT();
+  const query = useQuery(providersQuery);
+  const toggle = (id: string, checked: boolean) =>
+    change({ providers: checked ? [...form.providers, id] : form.providers.filter((other) => other !== id) });
+  return (
+    <FieldSet label={t("fields.providers")} hint={t("hints.providers")}>
+      <QueryState query={query} loading={<Skeleton className="w-40" />}>
+        {(providers) => {
+          const able = providers.filter(({ capabilities }) => capabilities.workloads.includes(form.type));
+          const ids = [...new Set([...able.map(({ id }) => id), ...form.providers])];
+          if (!ids.length) return <p className="text-[13px] text-muted">{t("none")}</p>;
+          return (
+            <div className="flex max-h-36 flex-wrap gap-x-5 gap-y-2 overflow-y-auto p-0.5">
+              {ids.map((id) => (
+                <Checkbox
+                  key={id}
+                  label={id}
+                  className="wrap-anywhere"
+                  checked={form.providers.includes(id)}
+                  onCheckedChange={(checked) => toggle(id, checked)}
+                />
+              ))}
+            </div>
+          );
+        }}
+      </QueryState>
+    </FieldSet>
+  );
+}
+
+/** Choose the tasks that must succeed first, among the latest that have succeeded or still can. */
+export function DependencyChoice({ state: { form, change } }: { state: FormState }) {
+  const t = useT();
+  const tasks = useQuery(candidatesQuery).data ?? [];
+  const { dependencies } = form;
+  const offered = tasks.filter((task) => !dependencies.includes(task.id));
+  return (
+    <div className="flex flex-col gap-2">
+      <Field label={t("fields.dependencies")} hint={t("hints.dependencies")}>
+        <Select
+          value=""
+          disabled={!offered.length}
+          onChange={(event) => change({ dependencies: [...dependencies, event.target.value] })}
+        >
+          <option value="">{t(offered.length ? "form.addDependency" : "form.noDependency")}</option>
+          {offered.map((task) => (
+            <option key={task.id} value={task.id}>
+              {[getTaskName(task), task.spec.name && task.id, t(`states.${task.state}`)].filter(Boolean).join(" · ")}
+            </option>
+          ))}
+        </Select>
+      </Field>
+      <div className="flex flex-wrap gap-2 empty:hidden">
+        {dependencies.map((id) => {
+          const task = tasks.find((each) => each.id === id);
+          const name = task ? getTaskName(task) : id;
+          return (
+            <Button
+              key={id}
+              size="sm"
+              aria-label={t("form.remove", { name })}
+              onClick={() => change({ dependencies: dependencies.filter((other) => other !== id) })}
+            >
+              {name}
+              <X />
+            </Button>
+          );
+        })}
+      </div>
+    </div>
+  );
+}

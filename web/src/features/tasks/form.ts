@@ -1,0 +1,240 @@
+/** The input of the form for a new task, and its conversion from and to a task's specification. */
+
+import type { Schemas } from "@/api/client";
+import { parseLabels } from "@/features/resources/form";
+import { splitCommand } from "@/features/terminal/command";
+import { formatCommand, type TaskSpec } from "./tasks";
+
+const MIB = 2 ** 20;
+
+/** The numeric fields, each with its minimum, its maximum and whether it is whole. An empty field means the default. */
+export const NUMBER_RANGES = {
+  cpu: [0.01, 1e6, false],
+  memory: [8, 1e9, false],
+  disk: [0, 1e9, false],
+  gpu: [0, 1000, false],
+  timeout: [0, 365 * 86400, false],
+  bootTimeout: [0, 86400, false],
+  gracePeriod: [0, 120, false],
+  retries: [0, 20, true],
+  priority: [-1000, 1000, true],
+  count: [1, 1000, true],
+} as const;
+
+const TEXT_FIELDS = [
+  "name",
+  "image",
+  "command",
+  "entrypoint",
+  "workingDir",
+  "user",
+  "cloudInit",
+  "ports",
+  "regions",
+  "labels",
+] as const;
+
+export type NumberName = keyof typeof NUMBER_RANGES;
+export type TextName = (typeof TEXT_FIELDS)[number];
+export type SpecInput = Schemas["TaskSpecInput"];
+
+/** An environment variable. The `value` of a secret one is the name of a stored secret. */
+export interface Variable {
+  name: string;
+  value: string;
+  isSecret: boolean;
+}
+
+/** CPU is in cores, memory and disk are in MiB, and times are in seconds. */
+export interface TaskForm extends Record<NumberName | TextName, string> {
+  type: TaskSpec["type"];
+  cleanup: "" | "true" | "false";
+  variables: readonly Variable[];
+  providers: readonly string[];
+  dependencies: readonly string[];
+  inputs: readonly Schemas["TaskInputInput"][];
+  outputs: boolean;
+}
+
+type Message = "required" | "name" | "quote" | "range" | "ports" | "labels" | "cloudInit" | "variables" | "secret";
+export type FormErrors = Partial<Record<keyof TaskForm, Message>>;
+
+const NUMBER_NAMES = Object.keys(NUMBER_RANGES) as NumberName[];
+const BLANKS = Object.fromEntries([...NUMBER_NAMES, ...TEXT_FIELDS].map((name) => [name, ""]));
+
+export const EMPTY_FORM: TaskForm = {
+  ...(BLANKS as Record<NumberName | TextName, string>),
+  type: "container",
+  cleanup: "",
+  variables: [],
+  providers: [],
+  dependencies: [],
+  inputs: [],
+  outputs: false,
+};
+
+const TYPE_FIELDS: Record<TaskForm["type"], readonly (keyof TaskForm)[]> = {
+  container: ["image", "entrypoint", "workingDir", "user"],
+  process: [],
+  vm: ["image", "cloudInit", "ports", "bootTimeout"],
+};
+
+/** Return whether a field applies to a type of task. */
+export function isApplicable(name: keyof TaskForm, type: TaskForm["type"]): boolean {
+  return TYPE_FIELDS[type].includes(name) || !Object.values(TYPE_FIELDS).some((names) => names.includes(name));
+}
+
+/** Return the input that describes a specification. */
+export function fillForm(spec: TaskSpec): TaskForm {
+  const { resources, placement } = spec;
+  const show = (value: number | null, unit = 1) => (value === null ? "" : String(value / unit));
+  const listVariables = (values: Record<string, string>, isSecret: boolean) =>
+    Object.entries(values).map(([name, value]) => ({ name, value, isSecret }));
+  return {
+    type: spec.type,
+    name: spec.name ?? "",
+    image: spec.image,
+    command: formatCommand(spec.command),
+    // An empty word clears the image's entrypoint, as in `docker run --entrypoint ""`.
+    entrypoint: spec.entrypoint ? formatCommand(spec.entrypoint) || "''" : "",
+    workingDir: spec.working_dir ?? "",
+    user: spec.user ?? "",
+    cloudInit: spec.vm.cloud_init,
+    bootTimeout: show(spec.vm.boot_timeout_s),
+    ports: spec.ports.map(formatPort).join(", "),
+    cpu: show(resources.cpu_millis, 1000),
+    memory: show(resources.memory_bytes, MIB),
+    disk: show(resources.storage_bytes || null, MIB),
+    gpu: show(resources.gpu_millis || null, 1000),
+    timeout: show(spec.timeout_s),
+    gracePeriod: show(spec.stop_grace_period_s),
+    retries: show(spec.retries || null),
+    priority: show(spec.priority || null),
+    count: spec.count > 1 ? String(spec.count) : "",
+    cleanup: spec.cleanup === null ? "" : `${spec.cleanup}`,
+    variables: [...listVariables(spec.env, false), ...listVariables(spec.secrets, true)],
+    providers: placement.providers,
+    regions: placement.regions.join(", "),
+    labels: formatPairs(placement.labels).join("\n"),
+    dependencies: spec.depends_on,
+    inputs: spec.inputs,
+    outputs: spec.outputs,
+  };
+}
+
+/** Return the problems of the input, by field. Fields that do not apply to its type are ignored. */
+export function validateForm(input: TaskForm): FormErrors {
+  const form = clearInapplicable(input);
+  const errors: FormErrors = {};
+  if (form.name.trim() && !isValidName(form.name.trim())) errors.name = "name";
+  const required = form.type === "process" ? "command" : "image";
+  if (!form[required].trim()) errors[required] = "required";
+  for (const name of ["command", "entrypoint"] as const) {
+    if (!splitCommand(form[name])) errors[name] = "quote";
+  }
+  for (const name of NUMBER_NAMES) {
+    const [min, max, isWhole] = NUMBER_RANGES[name];
+    const value = Number(form[name]);
+    const isValid = value >= min && value <= max && (!isWhole || Number.isInteger(value));
+    if (form[name].trim() && !isValid) errors[name] = "range";
+  }
+  if (splitList(form.ports).some((text) => !parsePort(text))) errors.ports = "ports";
+  if (!parseLabels(form.labels)) errors.labels = "labels";
+  if (form.cloudInit.trim() && !/^#(cloud-config\r?\n|!)/.test(form.cloudInit)) errors.cloudInit = "cloudInit";
+  const invalid = form.variables.map((_, index) => checkVariable(form.variables, index)).find(Boolean);
+  if (invalid) errors.variables = invalid;
+  return errors;
+}
+
+/** Return whether text is valid as the name of a task or a template. */
+export function isValidName(text: string): boolean {
+  return /^[a-z0-9]([a-z0-9-]{0,38}[a-z0-9])?$/.test(text);
+}
+
+/** Return the problem of one variable, if any. A blank row has none. */
+export function checkVariable(variables: readonly Variable[], index: number): "variables" | "secret" | undefined {
+  const { name = "", value, isSecret } = variables[index] ?? {};
+  if (!name && !value) return undefined;
+  const isRepeated = variables.findIndex((other) => other.name === name) < index;
+  if (isRepeated || !/^[A-Za-z_][A-Za-z0-9_.-]*$/.test(name)) return "variables";
+  return isSecret && !value ? "secret" : undefined;
+}
+
+/** Return the specification for valid input. An empty field is left out, so that the node's default applies. */
+export function buildSpec(input: TaskForm): SpecInput {
+  const form = clearInapplicable(input);
+  const read = (name: NumberName) => (form[name].trim() ? Number(form[name]) : undefined);
+  const scale = (name: NumberName, unit: number) =>
+    form[name].trim() ? Math.round(Number(form[name]) * unit) : undefined;
+  const pickVariables = (isSecret: boolean) =>
+    Object.fromEntries(
+      form.variables.filter((each) => each.name && each.isSecret === isSecret).map(({ name, value }) => [name, value]),
+    );
+  const entrypoint = form.entrypoint.trim() ? (splitCommand(form.entrypoint) ?? []) : undefined;
+  return {
+    name: form.name.trim() || undefined,
+    type: form.type,
+    image: form.image.trim(),
+    command: splitCommand(form.command) ?? [],
+    entrypoint: entrypoint?.join("") === "" ? [] : entrypoint,
+    working_dir: form.workingDir.trim() || undefined,
+    user: form.user.trim() || undefined,
+    env: pickVariables(false),
+    secrets: pickVariables(true),
+    vm: { cloud_init: form.cloudInit.trim() && form.cloudInit, boot_timeout_s: read("bootTimeout") },
+    ports: splitList(form.ports).flatMap((text) => parsePort(text) ?? []),
+    resources: {
+      cpu_millis: scale("cpu", 1000),
+      memory_bytes: scale("memory", MIB),
+      storage_bytes: scale("disk", MIB),
+      gpu_millis: scale("gpu", 1000),
+    },
+    placement: {
+      providers: [...form.providers],
+      regions: splitList(form.regions),
+      labels: parseLabels(form.labels) ?? {},
+    },
+    timeout_s: read("timeout"),
+    stop_grace_period_s: read("gracePeriod"),
+    retries: read("retries"),
+    priority: read("priority"),
+    count: read("count"),
+    cleanup: form.cleanup ? form.cleanup === "true" : undefined,
+    depends_on: [...form.dependencies],
+    inputs: [...form.inputs],
+    outputs: form.outputs,
+  };
+}
+
+/** Return the names of the `{{name}}` placeholders that a template with this specification has, once each. */
+export function listPlaceholders({ command = [], env = {} }: SpecInput): string[] {
+  const matches = [...command, ...Object.values(env)].flatMap((text) => [
+    ...text.matchAll(/\{\{ *([A-Za-z_]\w{0,63}) *\}\}/g),
+  ]);
+  return [...new Set(matches.map(([, name = ""]) => name))];
+}
+
+/** Format a forwarded port as `[[HOST_IP:][HOST_PORT]:]PORT`, like Docker. */
+export function formatPort({ port, host_port, host_ip }: Schemas["ForwardedPortInput"]): string {
+  return `${host_ip ?? ""}:${host_port ?? ""}:${port}`.replace(/^:+/, "");
+}
+
+/** Format a mapping as a list of `key=value`. */
+export function formatPairs(pairs: Readonly<Record<string, string>> = {}): string[] {
+  return Object.entries(pairs).map(([key, value]) => `${key}=${value}`);
+}
+
+function parsePort(text: string): Schemas["ForwardedPortInput"] | null {
+  const [, host_ip, hostPort, port] = /^(?:(?:(\d+(?:\.\d+){3}):)?(\d*):)?(\d+)$/.exec(text) ?? [];
+  const isValid = port && [port, hostPort || port].map(Number).every((number) => number >= 1 && number <= 65535);
+  return isValid ? { port: Number(port), host_port: Number(hostPort) || undefined, host_ip } : null;
+}
+
+function splitList(text: string): string[] {
+  return text.split(",").flatMap((item) => item.trim() || []);
+}
+
+function clearInapplicable(form: TaskForm): TaskForm {
+  const others = [...NUMBER_NAMES, ...TEXT_FIELDS].filter((name) => !isApplicable(name, form.type));
+  return { ...form, ...Object.fromEntries(others.map((name) => [name, ""])) };
+}
