@@ -5,7 +5,7 @@ from datetime import timedelta
 
 from temporalio import activity
 from temporalio.client import Client
-from temporalio.service import RPCError
+from temporalio.service import RPCError, RPCStatusCode
 
 from activities.options import SHARED_TASK_QUEUE
 from iarnet.errors import NotFound, ProviderUnavailable, Unauthorized
@@ -45,6 +45,14 @@ class TemporalTaskWorkflows:
             )
         except RPCError as error:
             raise _build_unavailable_error(error) from error
+
+    async def notify_existing(self, workflow_id: str, notice: TaskNotice) -> None:
+        """Signal the workflow's current run."""
+        try:
+            await self._client.get_workflow_handle(workflow_id).signal("changed", notice, rpc_timeout=_RPC_TIMEOUT)
+        except RPCError as error:
+            if error.status != RPCStatusCode.NOT_FOUND:
+                raise _build_unavailable_error(error) from error
 
     async def list_open(self) -> set[str]:
         """Query Temporal's visibility store."""

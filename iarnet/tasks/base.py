@@ -26,10 +26,13 @@ class TaskPolicy:
 
 
 class TaskWorkflows(Protocol):
-    """The `RunTask` workflows. Both methods raise `ProviderUnavailable` if Temporal does not respond."""
+    """The `RunTask` workflows. All methods raise `ProviderUnavailable` if Temporal does not respond."""
 
     async def notify(self, task: Task, notice: TaskNotice) -> None:
         """Signal a task's workflow, and start it unless it is running."""
+
+    async def notify_existing(self, workflow_id: str, notice: TaskNotice) -> None:
+        """Signal a workflow if it is still running."""
 
     async def list_open(self) -> set[str]:
         """Return the IDs of the running workflows. The newest may be missing."""

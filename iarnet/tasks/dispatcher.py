@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 import structlog
 
-from iarnet.errors import IarnetError, InsufficientCapacity
+from iarnet.errors import IarnetError, InsufficientCapacity, NotFound
 from iarnet.models.resources import Resources
 from iarnet.models.task import ACTIVE_STATES, WAITING_STATES, Task, TaskNotice
 from iarnet.models.workload import is_task_app
@@ -104,6 +104,15 @@ class TaskDispatcher:
             for task in (each for each in unfinished if each.workflow_id not in running):
                 if not (current := await self._store.tasks.get(task.id)).is_finished:
                     await self._send_notices([current])
+
+    async def end_orphaned_workflows(self) -> None:
+        """Wake the workflow of each task that was deleted before its last notice was delivered, so that it ends."""
+        unfinished = await self._store.tasks.list_tasks((*WAITING_STATES, *ACTIVE_STATES))
+        for workflow_id in await self._workflows.list_open() - {task.workflow_id for task in unfinished}:
+            try:
+                await self._store.tasks.get(workflow_id.removeprefix("task."))
+            except NotFound:
+                await self._workflows.notify_existing(workflow_id, TaskNotice(node=self._policy.node))
 
     async def _dispatch(self, queued: Sequence[Task], pending: Mapping[str, str]) -> None:
         tasks, limit, now = self._store.tasks, self._policy.max_concurrent, time.monotonic()

@@ -108,7 +108,7 @@ class TaskService:
             await asyncio.sleep(pause := min(pause * 1.5, _MAX_POLL_S))
 
     async def run_maintenance(self) -> None:
-        """Delete expired tasks and restart missing workflows, periodically until cancelled."""
+        """Delete expired tasks and match the workflows to the tasks, periodically until cancelled."""
         while True:
             await asyncio.sleep(_MAINTENANCE_INTERVAL_S)
             try:
@@ -117,6 +117,7 @@ class TaskService:
                     await self._remove_instance(task)
                 await self.store.task_files.delete_unused(self.clock())
                 await self.dispatcher.restart_missing_workflows()
+                await self.dispatcher.end_orphaned_workflows()
             except IarnetError as error:
                 log.warning("maintaining tasks failed", problem=error.message)
 

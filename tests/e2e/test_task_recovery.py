@@ -77,3 +77,11 @@ def test_task_finishes_although_its_workflow_is_terminated(node: NodeProcess) ->
     assert count_leftovers(node)
     node.api("DELETE", f"/api/v1/tasks/{id}").raise_for_status()
     until(lambda: not count_leftovers(node), "the retained container is removed")
+
+
+def test_workflow_ends_although_its_task_was_deleted_before_the_last_notice(node: NodeProcess) -> None:
+    target = ("--workflow-id", "task.deleted")
+    request = json.dumps({"id": "deleted"})
+    started = node.temporal("workflow", "start", "--type", "RunTask", "-t", "iarnet", *target, "--input", request)
+    assert started.code == 0, started.err
+    assert "COMPLETED" in node.temporal("workflow", "result", *target, timeout_s=180).out
