@@ -63,6 +63,7 @@ from api.routes import (
 )
 from api.routes.compat import application, deploy, nodes, resource, resource_form, status
 from api.routes.compat import host as compat_host
+from api.routes.compat import tasks as compat_tasks
 from api.runs.status import WorkflowRunMonitor
 from api.streaming.change_feed import ChangeFeed
 
@@ -121,6 +122,7 @@ _GATEWAY_ROUTERS = (endpoints.router, traffic_routes.router, domains.router)
 ROUTERS = (
     *(health.router, metrics.router, resource.router, application.router, nodes.router),
     deploy.router,
+    compat_tasks.router,
     *map(_create_compat_alias, _GATEWAY_ROUTERS),
     *(node.router, apps.router, app_analysis.router, repository_analysis.router, changes.router),
     *(deployments.router, runs.router, events.router, logs.router, exec.router, overrides.router, env.router),

@@ -1,6 +1,7 @@
-"""Prometheus scrape endpoint for gateway traffic."""
+"""Prometheus scrape endpoint for gateway traffic and tasks."""
 
 import asyncio
+from contextlib import suppress
 
 from fastapi import APIRouter
 from fastapi.responses import PlainTextResponse
@@ -8,7 +9,7 @@ from fastapi.responses import PlainTextResponse
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import require
-from iarnet.errors import GatewayError
+from iarnet.errors import GatewayError, StoreUnavailable
 
 router = APIRouter(tags=["node"])
 
@@ -22,13 +23,15 @@ router = APIRouter(tags=["node"])
     dependencies=[require("node.read", "node")],
 )
 async def get_metrics(context: ContextDep) -> PlainTextResponse:
-    """Return request, error, latency, byte and connection metrics per component and user-defined route."""
+    """Return traffic metrics per component and user-defined route, and the number of tasks in each state."""
     # Imported lazily: the Prometheus client would add about 70 ms to every node's startup.
-    from api.views.prometheus import METRICS_CONTENT_TYPE, render_metrics
+    from api.views.prometheus import METRICS_CONTENT_TYPE, render_metrics, render_task_metrics
 
     try:
         traffic, up = (await context.gateway.traffic_stats(), True) if context.gateway else ([], False)
     except GatewayError:
         traffic, up = [], False
     text = await asyncio.to_thread(render_metrics, traffic, up=up)
+    with suppress(StoreUnavailable):  # traffic continues without the store, and must stay observable
+        text = render_task_metrics(await context.store.tasks.count_states()) + text
     return PlainTextResponse(text, media_type=METRICS_CONTENT_TYPE)

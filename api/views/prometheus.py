@@ -1,12 +1,13 @@
-"""Gateway traffic in the Prometheus text exposition format."""
+"""Gateway traffic and task counts in the Prometheus text exposition format."""
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
 from prometheus_client import generate_latest
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, HistogramMetricFamily, Metric
 from prometheus_client.registry import Collector
 
+from iarnet.models.task import TASK_STATES, TaskState
 from iarnet.models.traffic import ServiceTraffic
 
 METRICS_CONTENT_TYPE = "text/plain; version=0.0.4; charset=utf-8"
@@ -15,6 +16,22 @@ METRICS_CONTENT_TYPE = "text/plain; version=0.0.4; charset=utf-8"
 def render_metrics(traffic: Iterable[ServiceTraffic], *, up: bool) -> str:
     """Render traffic statistics for a Prometheus scrape. `up` is whether the gateway reported them."""
     return generate_latest(_TrafficCollector(list(traffic), up)).decode()
+
+
+def render_task_metrics(counts: Mapping[TaskState, int]) -> str:
+    """Render the number of stored tasks in every state for a Prometheus scrape."""
+    return generate_latest(_TaskCollector(counts)).decode()
+
+
+@dataclass(frozen=True)
+class _TaskCollector(Collector):
+    counts: Mapping[TaskState, int]
+
+    def collect(self) -> Iterator[Metric]:
+        tasks = GaugeMetricFamily("iarnet_tasks", "Stored tasks, including finished ones.", labels=["state"])
+        for state in TASK_STATES:
+            tasks.add_metric([state], self.counts.get(state, 0))
+        yield tasks
 
 
 @dataclass(frozen=True)

@@ -1,23 +1,28 @@
-"""Finds the applications and providers that reference a secret."""
+"""Finds the applications, providers and tasks that reference a secret."""
 
 from collections.abc import Iterable, Iterator
 
 from iarnet.models.app import App, Revision
 from iarnet.models.provider import ProviderRegistration
+from iarnet.models.task import ACTIVE_STATES, WAITING_STATES
 from iarnet.store.base import Store
+
+_MAX_NAMED_TASKS = 5
 
 
 async def find_secret_references(store: Store, secret: str) -> list[str]:
     """Describe each reference to a secret, such as `shop/web as API_KEY`.
 
-    This covers running revisions, pending overrides, Git credentials and provider registrations.
+    This covers running revisions, pending overrides, Git credentials, provider registrations, unfinished tasks and
+    task templates.
     """
     found = [
         f"{app.name}{user}"
         for app in await store.apps.list()
         for user in _app_references(app, await store.revisions.get(app.name, app.revision), secret)
     ]
-    return [*found, *_provider_references(await store.providers.list_registrations(), secret)]
+    found += _provider_references(await store.providers.list_registrations(), secret)
+    return [*found, *await _find_task_references(store, secret)]
 
 
 async def find_outdated_apps(store: Store, secret: str, version: str | None) -> list[str]:
@@ -51,3 +56,19 @@ def _app_references(app: App, revision: Revision | None, secret: str) -> Iterato
 def _provider_references(registrations: Iterable[ProviderRegistration], secret: str) -> Iterator[str]:
     for provider in registrations:
         yield from (f"provider {provider.id} as {key}" for key, name in provider.secrets.items() if name == secret)
+
+
+async def _find_task_references(store: Store, secret: str) -> list[str]:
+    unfinished = await store.tasks.list_tasks((*WAITING_STATES, *ACTIVE_STATES))
+    tasks = [
+        f"task {task.id} as {key}" for task in unfinished for key, name in task.spec.secrets.items() if name == secret
+    ]
+    if len(tasks) > _MAX_NAMED_TASKS:
+        tasks[_MAX_NAMED_TASKS:] = [f"{len(tasks) - _MAX_NAMED_TASKS} more tasks"]
+    templates = await store.task_templates.list_templates()
+    return tasks + [
+        f"template {each.name} as {key}"
+        for each in templates
+        for key, name in each.spec.secrets.items()
+        if name == secret
+    ]

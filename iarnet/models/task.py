@@ -1,6 +1,6 @@
 """Tasks: workloads that run to completion."""
 
-from typing import Annotated, Literal, Self
+from typing import Annotated, Literal, Self, get_args
 
 from pydantic import Field, StringConstraints, model_validator
 
@@ -20,12 +20,14 @@ MAX_TIMEOUT_S = 365 * 86400
 MAX_LOG_PAGE_LINES = 10_000
 
 TaskId = Annotated[str, StringConstraints(pattern=r"^[a-z0-9]{1,32}$"), Field(examples=["3f9a1c07be52"])]
+IdempotencyKey = Annotated[str, StringConstraints(pattern=r"^[!-~]{1,200}$")]
 TaskOutcome = Literal["succeeded", "failed", "timed_out", "stopped", "lost"]
 TaskState = Literal["blocked", "queued", "starting", "running", "skipped"] | TaskOutcome
 """`blocked` waits for dependencies, and `queued` for capacity. `skipped` means that a dependency did not succeed."""
 
 WAITING_STATES: tuple[TaskState, ...] = ("blocked", "queued")
 ACTIVE_STATES: tuple[TaskState, ...] = ("starting", "running")
+TASK_STATES: tuple[TaskState, ...] = (*WAITING_STATES, *ACTIVE_STATES, *get_args(TaskOutcome), "skipped")
 
 _Argument = Annotated[str, StringConstraints(pattern=r"^[^\x00]*$", max_length=64 * 1024)]
 _Reference = Annotated[str, StringConstraints(pattern=r"^[^\x00-\x1f]*$", max_length=512)]
@@ -130,7 +132,7 @@ class TaskSubmission(Value):
     """
 
     tasks: tuple[TaskSpec, ...] = Field(min_length=1, max_length=MAX_SUBMISSION_SIZE)
-    idempotency_key: Annotated[str, StringConstraints(pattern=r"^[!-~]{1,200}$")] | None = None
+    idempotency_key: IdempotencyKey | None = None
 
 
 class TaskError(Value):

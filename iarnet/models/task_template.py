@@ -37,10 +37,13 @@ class TaskTemplateDefinition(Value):
             raise ValueError(f"parameter {min(unused)} is used in neither command nor env")
         if len(used) > _MAX_PARAMETERS:
             raise ValueError(f"a template can have at most {_MAX_PARAMETERS} parameters")
-        if self.spec.depends_on:
-            raise ValueError("depends_on does not apply to a template")
-        if self.spec.inputs:
-            raise ValueError("inputs do not apply to a template, because they expire")
+        others = (self.spec.image, self.spec.user, self.spec.working_dir, *(self.spec.entrypoint or ()))
+        if any(_PLACEHOLDER.search(text or "") for text in (*others, *self.spec.secrets.values())):
+            raise ValueError("placeholders are replaced only in command and env")
+        # Both refer to things that expire, while a template is kept.
+        for name in ("depends_on", "inputs"):
+            if getattr(self.spec, name):
+                raise ValueError(f"{name} does not apply to a template; add it when you run the template")
         return self
 
     def list_parameters(self) -> dict[str, str | None]:

@@ -17,6 +17,7 @@ from tests.e2e.command_line import CommandResult
 from tests.e2e.engine import list_engine_objects
 from tests.e2e.harness import PROGRAMS, NodeProcess, until
 from tests.e2e.repository import repository
+from tests.e2e.tasks import describe_script, submit, wait_for_output
 from tests.e2e.threaded_relay import ThreadedRelay, run_relay
 from tests.integration.remote_engine import CertificateAuthority, mutual_tls
 
@@ -139,6 +140,12 @@ def test_application_life_cycle_on_remote_engine(
 
     engineless.ok("delete", "afar", "--yes")
     assert list_engine_objects(docker_url, "afar") == []
+
+    (task,) = submit(engineless, describe_script("echo ready; sleep 1000", stop_grace_period_s=0))
+    wait_for_output(engineless, task, "ready")
+    held = parse_error(engineless.cli("--json", "providers", "rm", "box", "--yes"))
+    assert f"iarnet tasks stop {task}" in held["hint"]
+    engineless.ok("tasks", "stop", task)
     engineless.ok("providers", "rm", "box", "--yes")
     assert "box" not in list_providers(engineless)
     assert parse_error(engineless.cli("--json", "providers", "rm", "box", "--yes"))["code"] == "NotFound"

@@ -31,6 +31,7 @@ from iarnet.models.provider import (
 )
 from iarnet.models.resources import Capacity, Resources
 from iarnet.models.sharing import is_borrowed
+from iarnet.models.workload import is_task_app
 from iarnet.monitoring.registry import ProviderMonitorRegistry
 from iarnet.planning.node_selection import is_provider_stale
 from iarnet.providers.base import LOCAL_CLUSTER_ID, Provider
@@ -428,6 +429,7 @@ class ProviderSupervisor:
     async def _require_unreachable(self, provider_id: str, apps: list[str]) -> None:
         names = ", ".join(apps)
         if await self._is_reachable(provider_id):
+            await self._require_no_tasks(provider_id)
             own = [app for app in apps if not is_borrowed(app)]
             raise Conflict(
                 f"Provider {provider_id} is still running {names}.",
@@ -437,6 +439,16 @@ class ProviderSupervisor:
                 else "Evict the other members' applications first; see `iarnet leases ls`.",
             )
         log.warning("deleting instance records of an unreachable provider", provider=provider_id, apps=names)
+
+    async def _require_no_tasks(self, provider_id: str) -> None:
+        leases = await self.store.ledger.list_leases(provider_id=provider_id)
+        if ids := sorted(lease.component for lease in leases if is_task_app(lease.app)):
+            tasks = f"{len(ids)} tasks" if ids[1:] else f"task {ids[0]}"
+            raise Conflict(
+                f"Provider {provider_id} is still running {tasks}.",
+                where=provider_id,
+                hint=f"Wait for its tasks, or stop them: iarnet tasks stop {ids[0]}. See `iarnet tasks ls`.",
+            )
 
     async def _is_reachable(self, provider_id: str) -> bool:
         """Return whether the provider is reachable from its owning node."""

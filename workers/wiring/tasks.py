@@ -37,20 +37,37 @@ class NodeTasks:
         owner: str,
         clock: Clock,
     ) -> None:
-        policy = create_task_policy(
-            settings.tasks, node=settings.node_name, owner=owner, shares_store=settings.shares_store
+        self.service = create_task_service(
+            settings, client, store=store, providers=providers, secrets=secrets, calls=calls, owner=owner, clock=clock
         )
-        dispatcher = TaskDispatcher(store, TemporalTaskWorkflows(client), PeerReservations(calls), policy)
+        dispatcher, policy, self.janitor = self.service.dispatcher, self.service.policy, self.service.janitor
         accounting.on_release = dispatcher.wake
         dispatcher.on_dispatch = accounting.set_awaited_providers
-        self.janitor = TaskJanitor(store, providers, owner)
-        self.service = TaskService(store, providers, secrets, dispatcher, self.janitor, policy, clock)
         runner = TaskRunner(store, providers, images, secrets, dispatcher, self.janitor, policy, clock)
         self.activities = TaskActivities(self.service, runner)
 
     async def run(self) -> None:
         """Dispatch and maintain tasks until cancelled."""
         await asyncio.gather(self.service.dispatcher.run(), self.service.run_maintenance())
+
+
+def create_task_service(
+    settings: Settings,
+    client: Client,
+    *,
+    store: Store,
+    providers: Providers,
+    secrets: SecretStore,
+    calls: PeerCalls,
+    owner: str,
+    clock: Clock,
+) -> TaskService:
+    """Create the service behind the routes for tasks. It starts nothing until its dispatcher runs."""
+    policy = create_task_policy(
+        settings.tasks, node=settings.node_name, owner=owner, shares_store=settings.shares_store
+    )
+    dispatcher = TaskDispatcher(store, TemporalTaskWorkflows(client), PeerReservations(calls), policy)
+    return TaskService(store, providers, secrets, dispatcher, TaskJanitor(store, providers, owner), policy, clock)
 
 
 def create_task_policy(tasks: TaskSettings, *, node: str, owner: str, shares_store: bool) -> TaskPolicy:

@@ -28,7 +28,13 @@ _UrlArgument = Annotated[
     ),
 ]
 _TypeOption = Annotated[
-    str, typer.Option("--type", metavar="TYPE", help="Provider type: docker or kubernetes. Detected by default.")
+    str,
+    typer.Option(
+        "--type",
+        metavar="TYPE",
+        help="Provider type: docker, kubernetes, or vm for an existing machine that is checked over SSH. The first "
+        "two are detected by default.",
+    ),
 ]
 _KubeconfigOption = Annotated[
     Path | None, typer.Option("--kubeconfig", metavar="FILE", help="Register the cluster in this kubeconfig.")

@@ -28,6 +28,7 @@ from tests.contract.store.builders import (
     spec,
 )
 from tests.contract.store.test_domains import certificate, domain
+from tests.contract.store.test_task_templates import build_template
 from tests.peers import build_peer
 
 Watch = AsyncGenerator[ChangeBatch, None]
@@ -88,6 +89,14 @@ async def test_providers_and_peers_are_reported(store: SqlStore, watch: Watch, c
         assert await drain(store, watch) == {("peer", "id-a"), ("peer", "")}
     await store.peers.record("here", [build_peer("a", status="dead", rtt_s=0.5)])
     assert await drain(store, watch) == set()
+
+
+async def test_task_templates_are_reported(store: SqlStore, watch: Watch, clock: ManualClock) -> None:
+    for image in ("busybox", "alpine"):
+        await store.task_templates.put(build_template("greet", clock, image))
+        assert await drain(store, watch) == {("task_template", "greet")}
+    await store.task_templates.delete("greet")
+    assert await drain(store, watch) == {("task_template", "greet")}
 
 
 async def test_rolled_back_write_is_not_reported(store: SqlStore, watch: Watch, url: str) -> None:

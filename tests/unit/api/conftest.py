@@ -41,6 +41,7 @@ from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from tests.registries import OfflineRegistryClient
 from tests.stores import new_store
+from tests.task_service import add_task_service
 from tests.unit.api.recording_gateway import RecordingGateway
 from workers.payload_codec import create_data_converter
 from workers.wiring.membership import open_membership
@@ -100,7 +101,7 @@ async def api_context(tmp_path: Path) -> AsyncIterator[ApiContext]:
         return datetime.now(UTC)
 
     store = await new_store(tmp_path / "store.db", clock)
-    yield ApiContext(
+    context = ApiContext(
         store=store,
         temporal=await Client.connect(
             "127.0.0.1:1",
@@ -126,6 +127,7 @@ async def api_context(tmp_path: Path) -> AsyncIterator[ApiContext]:
         temporal_ui="http://127.0.0.1:8233",
         allowed_hosts=("Node.example.com", ""),
     )
+    yield add_task_service(context, tmp_path)
     await store.aclose()
 
 

@@ -10,6 +10,9 @@ from fastapi import FastAPI
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
+from api.schemas.compat_task import CompatTaskBody
+from iarnet.models.task import TaskSpec
+
 pytestmark = pytest.mark.usefixtures("shop")
 
 TEXT = st.text(max_size=40) | st.sampled_from(
@@ -53,6 +56,10 @@ BODIES = JUNK.map(json.dumps).map(str.encode) | NEARLY.map(json.dumps).map(str.e
 QUERIES = st.dictionaries(
     st.sampled_from(["after", "limit", "tail", "component", "keep_data", "app", "within_s", "x"]), TEXT, max_size=3
 )
+TASK_VALUES = ATOMS | st.integers(0, 10) | st.lists(TEXT, max_size=2) | st.dictionaries(NAMES, TEXT, max_size=2)
+SPEC_FIELDS = st.dictionaries(st.sampled_from([*TaskSpec.model_fields]), TASK_VALUES, max_size=1)
+COMPAT_FIELDS = st.dictionaries(st.sampled_from([*CompatTaskBody.model_fields]), TASK_VALUES, max_size=1)
+JSON = {"Content-Type": "application/json"}
 HEADERS = st.sampled_from([{}, {"Last-Event-ID": "x"}, {"Last-Event-ID": "9" * 40}, {"Content-Type": "text/plain"}])
 
 
@@ -75,6 +82,24 @@ async def test_no_request_returns_500(app: FastAPI, client: httpx.AsyncClient, d
     if response.status_code >= 400:
         assert response.headers["content-type"] == "application/problem+json"
         assert response.json()["detail"]
+
+
+@settings(max_examples=60, suppress_health_check=[HealthCheck.function_scoped_fixture])
+@given(fields=SPEC_FIELDS, flat=COMPAT_FIELDS, value=TEXT)
+async def test_no_nearly_valid_task_returns_500(
+    client: httpx.AsyncClient, fields: dict[str, Any], flat: dict[str, Any], value: str
+) -> None:
+    spec, template = {"image": "busybox", "command": ["{{x}}"]} | fields, "/api/v1/task-templates/fuzz"
+    for method, path, body in (
+        ("POST", "/api/v1/tasks", {"tasks": [spec]}),
+        ("POST", "/api/tasks", {"image": "busybox"} | flat),
+        ("PUT", template, {"spec": spec}),
+        ("POST", f"{template}/render", {"parameters": {"x": value}}),
+    ):
+        response = await client.request(method, path, content=json.dumps(body), headers=JSON)
+        assert response.status_code < 500, response.text
+    for path in ("/api/tasks", "/api/v1/tasks/queue", "/api/v1/task-templates"):
+        assert (await client.get(path)).status_code == 200
 
 
 @settings(max_examples=60, suppress_health_check=[HealthCheck.function_scoped_fixture])

@@ -18,6 +18,10 @@ COMPAT_ROUTES = {
     "/communication/routes": {"get", "post"},
     "/communication/routes/{route_id}": {"put", "delete"},
     "/api/health": {"get"},
+    "/api/tasks": {"get", "post"},
+    "/api/tasks/{task_id}": {"get", "delete"},
+    "/api/tasks/{task_id}/logs": {"get"},
+    "/api/tasks/{task_id}/stop": {"post"},
     "/metrics": {"get"},
 }
 VERBS = ("deploy", "stop", "start", "retry", "rollback", "scale", "restart", "cancel")

@@ -90,7 +90,7 @@ async def test_metrics_require_token(
     assert (await anonymous_client.get("/metrics")).status_code == 401
     response = await client.get("/metrics")
     assert response.headers["content-type"] == "text/plain; version=0.0.4; charset=utf-8"
-    assert response.text == render_metrics(gateway.service_traffic, up=True)
+    assert response.text.endswith(render_metrics(gateway.service_traffic, up=True))
 
 
 def test_renders_prometheus_text_format() -> None:

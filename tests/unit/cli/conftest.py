@@ -43,6 +43,7 @@ from iarnet.store.base import Store
 from tests.peers import StaticNetwork
 from tests.registries import OfflineRegistryClient
 from tests.stores import new_store
+from tests.task_service import add_task_service
 from tests.unit.api.conftest import inspect_memory_provider, skip_refresh
 from tests.unit.api.recording_gateway import RecordingGateway
 from tests.unit.cli.scripted_workflows import WORKFLOWS
@@ -147,7 +148,9 @@ async def _serve(data_dir: Path, found: list[str], started: threading.Event, end
     ):
         # Connections queue in the backlog until the server accepts them.
         listening = socket.create_server(("127.0.0.1", 0))
-        server = uvicorn.Server(uvicorn.Config(_api(temporal.client, store), log_config=None, lifespan="off"))
+        server = uvicorn.Server(
+            uvicorn.Config(_api(temporal.client, store, data_dir), log_config=None, lifespan="off")
+        )
         serving = asyncio.create_task(server.serve(sockets=[listening]))
         found.append(f"http://127.0.0.1:{listening.getsockname()[1]}")
         started.set()
@@ -157,35 +160,34 @@ async def _serve(data_dir: Path, found: list[str], started: threading.Event, end
     await store.aclose()
 
 
-def _api(client: Client, store: Store):
+def _api(client: Client, store: Store, data_dir: Path):
     connected = FakeProviderRegistry()
     gateway = RecordingGateway(store)
     gateway.loads = [EndpointLoad(instance="iarnet-shop-web-r1-0", connections=3, requests=2, requests_total=1234)]
     recent = RecentTraffic(over_s=50, requests_per_s=12.5, error_share=0.004, mean_s=0.0082, p95_s=0.0204)
     gateway.full = [CircuitBreakerStatus(service="shop/web/80/tcp", full=("requests",), refused_total=3)]
     gateway.service_traffic = [ServiceTraffic(app="shop", component="web", recent=recent)]
-    return create_app(
-        ApiContext(
-            store=store,
-            temporal=client,
-            providers=connected,
-            secrets=EncryptedSecretStore(MemoryCiphertextStore(), b"k" * 32),
-            registries=OfflineRegistryClient(EncryptedSecretStore(MemoryCiphertextStore(), b"k" * 32)),
-            token=TOKEN,
-            node="here",
-            owner="here-1",
-            namespace="default",
-            clock=lambda: datetime.now(UTC),
-            add_provider=connected.add,
-            inspect_provider=inspect_memory_provider,
-            refresh_provider=skip_refresh,
-            remove_provider=connected.remove,
-            replay=replay,
-            analyze=analyze,
-            gateway=gateway,
-            network=StaticNetwork(store),
-        )
+    context = ApiContext(
+        store=store,
+        temporal=client,
+        providers=connected,
+        secrets=EncryptedSecretStore(MemoryCiphertextStore(), b"k" * 32),
+        registries=OfflineRegistryClient(EncryptedSecretStore(MemoryCiphertextStore(), b"k" * 32)),
+        token=TOKEN,
+        node="here",
+        owner="here-1",
+        namespace="default",
+        clock=lambda: datetime.now(UTC),
+        add_provider=connected.add,
+        inspect_provider=inspect_memory_provider,
+        refresh_provider=skip_refresh,
+        remove_provider=connected.remove,
+        replay=replay,
+        analyze=analyze,
+        gateway=gateway,
+        network=StaticNetwork(store),
     )
+    return create_app(add_task_service(context, data_dir))
 
 
 async def _store_apps(store: Store) -> None:

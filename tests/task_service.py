@@ -1,0 +1,24 @@
+"""A real task service for tests of the API and the CLI."""
+
+from dataclasses import replace
+from pathlib import Path
+
+from api.context import ApiContext
+from iarnet.config.settings import Settings
+from iarnet.network.calls import NodePeerCalls
+from workers.wiring.tasks import create_task_service
+
+
+def add_task_service(context: ApiContext, data_dir: Path) -> ApiContext:
+    """Return the context with the task service of a process that serves only the API, so that tasks stay queued."""
+    tasks = create_task_service(
+        Settings(data_dir=data_dir, node_name=context.node),
+        context.temporal,
+        store=context.store,
+        providers=context.providers,
+        calls=NodePeerCalls(),
+        secrets=context.secrets,
+        owner=context.owner,
+        clock=context.clock,
+    )
+    return replace(context, tasks=tasks)

@@ -1,0 +1,149 @@
+"""The routes for tasks and templates, on a real service whose queue is not dispatched."""
+
+from collections.abc import AsyncIterator
+from typing import Any
+
+import httpx
+import pytest
+
+from api.app import create_app
+from api.context import ApiContext
+from iarnet.models.task import TaskLogLine
+from iarnet.planning.task_lifecycle import decide_attempt, end_attempt, mark_running
+from tests.unit.api.test_permissions import authenticate, without
+
+pytestmark = pytest.mark.usefixtures("shop")
+
+TASKS, TEMPLATE = "/api/v1/tasks", "/api/v1/task-templates/greet"
+CONTAINER = {"image": "busybox:stable", "command": ["echo", "hello"]}
+PROCESS = {"type": "process", "command": ["id"]}
+GREET = {
+    "spec": {"image": "busybox", "command": ["echo", "{{ greeting }}, {{who}}", "{{.Id}}"], "env": {"W": "{{who}}"}},
+    "parameters": {"greeting": "Hello"},
+}
+
+
+@pytest.fixture
+async def guest(api_context: ApiContext) -> AsyncIterator[httpx.AsyncClient]:
+    """Return a client with every permission but `task.run_process`."""
+    transport, headers = httpx.ASGITransport(create_app(api_context, authenticate)), without("task.run_process")
+    async with httpx.AsyncClient(transport=transport, base_url="http://localhost", headers=headers) as client:
+        yield client
+
+
+async def submit(client: httpx.AsyncClient, **fields: Any) -> str:
+    response = await client.post(TASKS, json={"tasks": [CONTAINER | fields]})
+    return str(response.raise_for_status().json()["tasks"][0]["id"])
+
+
+async def test_only_a_privileged_principal_runs_a_process(
+    client: httpx.AsyncClient, guest: httpx.AsyncClient
+) -> None:
+    (await client.put(TEMPLATE, json={"spec": PROCESS})).raise_for_status()
+    rendered = (await guest.post(f"{TEMPLATE}/render", json={})).json()
+    for method, path, body in (
+        ("POST", TASKS, {"tasks": [CONTAINER, PROCESS]}),
+        ("POST", TASKS, {"tasks": [rendered]}),
+        ("POST", "/api/tasks", {"type": "process", "command": "id"}),
+        ("PUT", f"{TEMPLATE}-2", {"spec": PROCESS}),
+        ("PUT", TEMPLATE, {"spec": CONTAINER}),
+        ("DELETE", TEMPLATE, None),
+    ):
+        response = await guest.request(method, path, json=body)
+        assert (response.status_code, "task.run_process" in response.text) == (403, True), f"{method} {path}"
+    assert (await client.get(TASKS)).json()["tasks"] == []
+    assert (await client.get(TEMPLATE)).json()["spec"]["type"] == "process"
+    assert await submit(guest)
+
+
+async def test_template_substitutes_each_value_once_and_verbatim(client: httpx.AsyncClient) -> None:
+    stored = (await client.put(TEMPLATE, json=GREET)).json()
+    assert stored["parameters"] == {"greeting": "Hello", "who": None}
+    assert (await client.get("/api/v1/task-templates")).json() == {"templates": [stored]}
+    who = r"{{greeting}} \1 $(id); 'x'"
+    spec = (await client.post(f"{TEMPLATE}/render", json={"parameters": {"who": who}})).json()
+    assert (spec["command"], spec["env"]) == (["echo", f"Hello, {who}", "{{.Id}}"], {"W": who})
+    assert (await client.post(TASKS, json={"tasks": [spec]})).status_code == 202
+    assert [(await client.delete(TEMPLATE)).status_code for _ in range(2)] == [204, 404]
+
+
+@pytest.mark.parametrize(
+    ("parameters", "where"),
+    [({}, "parameters.who"), ({"who": "", "whom": ""}, "parameters.whom"), ({"who": "x" * 65536}, "parameters")],
+)
+async def test_template_refuses_bad_values(client: httpx.AsyncClient, parameters: dict[str, str], where: str) -> None:
+    await client.put(TEMPLATE, json=GREET)
+    problem = (await client.post(f"{TEMPLATE}/render", json={"parameters": parameters})).json()
+    assert (problem["code"], problem["where"]) == ("InvalidInput", where)
+
+
+@pytest.mark.parametrize(
+    ("body", "text"),
+    [
+        ({"spec": CONTAINER, "parameters": {"who": ""}}, "who is used in neither"),
+        ({"spec": CONTAINER | {"depends_on": ["other"]}}, "depends_on does not apply"),
+        ({"spec": {"image": "python:{{version}}"}}, "only in command and env"),
+    ],
+)
+async def test_unusable_template_is_refused(client: httpx.AsyncClient, body: dict[str, Any], text: str) -> None:
+    response = await client.put(TEMPLATE, json=body)
+    assert (response.status_code, text in response.text) == (400, True), response.text
+
+
+async def test_compat_routes_follow_a_task_to_its_end(client: httpx.AsyncClient, shop: ApiContext) -> None:
+    body = {"name": "hi", "image": "busybox", "command": "echo", "args": ["a b"], "cpu": 0.5, "memory": 64}
+    created = await client.post("/api/tasks", json=body)
+    assert created.status_code == 201, created.text
+    assert (body | {"status": "pending", "timeout": 300, "exit_code": None}).items() <= created.json().items()
+    id, store, now = created.json()["id"], shop.store, shop.clock()
+    spec = (await store.tasks.get(id)).spec
+    assert (spec.command, spec.resources.cpu_millis, spec.resources.memory_bytes) == (("echo", "a b"), 500, 2**26)
+
+    await store.tasks.assign(id, next(s for s in await store.providers.list_states() if s.info.id == "memory"), 1)
+    await store.tasks.update(id, lambda task: mark_running(task, now))
+    assert [(t["status"], t["provider"]) for t in (await client.get("/api/tasks")).json()] == [("running", "memory")]
+    lines = [TaskLogLine(offset=2 * n, attempt=1, time=now, text=str(n)) for n in (1, 2, 3)]
+    await store.task_logs.append(id, lines, 100)
+    assert (await client.get(f"/api/tasks/{id}/logs?lines=2")).json() == {"id": id, "logs": ["2", "3"]}
+    await store.tasks.update(id, lambda task: end_attempt(decide_attempt(task, "succeeded"), now))
+    assert (await client.get(f"/api/tasks/{id}")).json()["status"] == "completed"
+
+
+async def test_compat_routes_stop_and_delete_a_waiting_task(client: httpx.AsyncClient) -> None:
+    stopped, deleted = await submit(client), await submit(client)
+    assert (await client.post(f"/api/tasks/{stopped}/stop")).json()["status"] == "stopped"
+    assert (await client.delete(f"{TASKS}/{deleted}")).status_code == 409
+    assert (await client.delete(f"/api/tasks/{deleted}")).status_code == 204
+    assert [task["id"] for task in (await client.get("/api/tasks")).json()] == [stopped]
+
+
+@pytest.mark.parametrize(
+    ("body", "code", "text"),
+    [
+        ({"command": "id"}, "InvalidInput", "needs an image"),
+        ({"image": "busybox", "args": ["\0"]}, "InvalidInput", "command"),
+        ({"image": "busybox", "memory": 2**20}, "InsufficientCapacity", "nearest fit"),
+    ],
+)
+async def test_compat_route_refuses_bad_tasks(
+    client: httpx.AsyncClient, body: dict[str, Any], code: str, text: str
+) -> None:
+    problem = (await client.post("/api/tasks", json=body)).json()
+    assert (problem["code"], text in problem["detail"]) == (code, True), problem
+
+
+async def test_secret_of_an_unfinished_task_or_a_template_is_in_use(client: httpx.AsyncClient) -> None:
+    secret, uses = "/api/v1/secrets/key", {"secrets": {"KEY": "key"}}
+    await client.put(secret, json={"value": "sesame"})
+    id = await submit(client, **uses)
+    await client.put(TEMPLATE, json={"spec": CONTAINER | uses})
+    assert f"task {id} as KEY, template greet as KEY" in (await client.delete(secret)).json()["detail"]
+    await client.post(f"{TASKS}/{id}/stop")
+    await client.delete(TEMPLATE)
+    assert (await client.delete(secret)).status_code == 204
+
+
+async def test_metrics_count_tasks_by_state(client: httpx.AsyncClient) -> None:
+    await submit(client, count=2)
+    lines = (await client.get("/metrics")).text.splitlines()
+    assert {'iarnet_tasks{state="queued"} 2.0', 'iarnet_tasks{state="failed"} 0.0'} <= set(lines)
