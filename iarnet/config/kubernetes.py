@@ -39,6 +39,7 @@ _LabelKey = Annotated[str, _require_match(_LABEL_KEY, "must be a label key such 
 _LabelValue = Annotated[str, _require_match(f"({_LABEL_VALUE})?", "must be a label value such as ssd")]
 _Toleration = Annotated[str, _require_match(_TOLERATION.pattern, "must look like KEY[=VALUE][:NoSchedule]")]
 _Size = Annotated[str, _require_match(r"[1-9][0-9]{0,5}[MGT]i", "must be a size such as 20Gi")]
+_Image = Annotated[str, _require_match(r"[A-Za-z0-9][-\w.:/@]{0,511}", "must be an image such as busybox:stable")]
 _Host = Annotated[str, _require_match(r"[A-Za-z0-9.-]*|[0-9a-fA-F:]+", "must be a host name or an IP address")]
 
 
@@ -83,6 +84,9 @@ class KubernetesOptions(Value):
     )
     ingress_class: _OptionalName = Field(
         default="", description="IngressClass that serves domains; empty uses the cluster's default"
+    )
+    task_files_image: _Image = Field(
+        default="busybox:stable", description="BusyBox image that transfers the input and output files of tasks"
     )
     task_idle_timeout: Seconds = Field(
         default=300.0,

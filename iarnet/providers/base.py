@@ -524,6 +524,14 @@ class AccessCheck(Protocol):
 
 
 @runtime_checkable
+class LingeringTasks(Protocol):
+    """A provider on which an exited task can still hold capacity, for example to keep its outputs readable."""
+
+    async def free_task(self, name: str) -> None:
+        """Free the capacity of an exited task, if it exists. Its exit code and log stay, but its outputs may not."""
+
+
+@runtime_checkable
 class RegistrationResolver(Protocol):
     """A factory whose registrations have defaults that must not change once instances depend on them."""
 

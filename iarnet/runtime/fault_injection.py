@@ -50,6 +50,7 @@ FAULT_POINTS = MappingProxyType(
         "kubernetes.controller.created": "controller created without a pod, its Secret not written",
         "kubernetes.secret.applied": "Secret and ConfigMap written, controller not started",
         "kubernetes.controller.started": "controller started but not recorded",
+        "kubernetes.inputs.copied": "inputs extracted in a pod, which is not yet allowed to start",
         "kubernetes.controller.stopped": "pod stopped, controller not deleted",
         "kubernetes.claim.removed": "claim deleted, namespace not deleted",
         # Removing resources.

@@ -29,7 +29,7 @@ from iarnet.models.provider import ProviderState
 from iarnet.models.task import Task, TaskError, TaskOutcome
 from iarnet.models.workload import TASK_EPOCH
 from iarnet.planning import task_lifecycle as lifecycle
-from iarnet.providers.base import ImageSource, Provider, Providers
+from iarnet.providers.base import ImageSource, LingeringTasks, Provider, Providers
 from iarnet.providers.capabilities import (
     get_image_store,
     require_task_files,
@@ -138,6 +138,8 @@ class TaskRunner:
         if not is_retained:
             await provider.remove(name, TASK_EPOCH)
             fault_injection.crash_if_fault_armed("task.removed")
+        elif isinstance(provider, LingeringTasks):
+            await provider.free_task(name)
         return await self._end(task, is_retained=is_retained)
 
     async def _load_secrets(self, task: Task) -> None:

@@ -1,6 +1,7 @@
 """Tasks on a real cluster, through a node that has no Docker engine."""
 
 import json
+import os
 from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any
@@ -10,14 +11,16 @@ import pytest
 from iarnet.models.workload import TASK_APP
 from iarnet.providers.base import LOCAL_CLUSTER_ID
 from iarnet.providers.kubernetes.names import COMPONENT_LABEL, KubernetesNames
+from tests.archives import pack_files, unpack_files
 from tests.e2e.harness import NodeProcess, until
 from tests.e2e.kubernetes_node import ALL_KINDS, list_objects, run_cluster_node
-from tests.e2e.tasks import MIB, describe_script, get_task, read_output, submit, wait_for_end, wait_for_output
+from tests.e2e.tasks import MIB, describe_script, get_task, read_output, submit, upload, wait_for_end, wait_for_output
 from tests.kubernetes_cluster import KubernetesCluster
 
 pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
 
 _SMALL = {"cpu_millis": 100}
+_DISK = {"storage_bytes": 5 * MIB}
 _WAIT = "trap 'echo bye; exit 0' TERM; echo ready; until [ -e /go ]; do sleep 0.2; done; echo done; exit 7"
 
 
@@ -64,9 +67,9 @@ def site(tmp_path_factory: pytest.TempPathFactory, kubernetes_cluster: Kubernete
 
 def test_tasks_end_in_a_clear_state_and_are_held_to_their_limits(site: Site) -> None:
     site.node.api("PUT", "/api/v1/secrets/task-key", {"value": "sesame-sesame"}).raise_for_status()
-    fill, limit = "dd if=/dev/zero of=/fill bs=1M count=20", {"storage_bytes": 5 * MIB}
+    fill = "dd if=/dev/zero of=/fill bs=1M count=20"
     # Kubernetes reports the pod of the second one as succeeded.
-    disks = [site.submit(f"{fill}; {rest}", resources=limit) for rest in ("sleep 1000", _WAIT)]
+    disks = [site.submit(f"{fill}; {rest}", resources=_DISK) for rest in ("sleep 1000", _WAIT)]
     quota = "cat /sys/fs/cgroup/cpu/cpu.cfs_quota_us 2>/dev/null || cut -d' ' -f1 /sys/fs/cgroup/cpu.max"
     short = site.submit(f'echo "$KEY ${{#KEY}}"; {quota}', secrets={"KEY": "task-key"})
     failing = site.submit("echo $IARNET_TASK_ATTEMPT; exit 3", retries=1)
@@ -87,6 +90,35 @@ def test_tasks_end_in_a_clear_state_and_are_held_to_their_limits(site: Site) -> 
     for id in disks:
         assert site.wait_for_result(id)[::2] == ("failed", "DiskLimitExceeded")
         assert not any("unable to retrieve" in line for line in read_output(site.node, id))
+
+
+def test_files_pass_in_and_out(site: Site) -> None:
+    node, content, path = site.node, os.urandom(3 * MIB), f"{'long' * 40}/数据"
+    data = upload(node, pack_files({path: content}), "type=directory").json()
+    tool = upload(node, f'#!/bin/sh\ncat "$IARNET_INPUT_DIR/in/{path}" > copy\n'.encode(), "executable=true").json()
+    inputs = [{"name": "in", "upload": data["id"]}, {"name": "tool", "upload": tool["id"]}]
+    prefix = 'cd "$IARNET_OUTPUT_DIR"; umask 077;'
+    copier = site.submit(f"{prefix} $IARNET_INPUT_DIR/tool", inputs=inputs, outputs=True, user="65534", cleanup=False)
+    failing = site.submit(f"{prefix} echo hi > note; ln -s /etc/passwd link; exit 3", outputs=True)
+    graceful = site.submit(f"{prefix} touch note; {_WAIT}", outputs=True)
+    stubborn = site.submit(
+        f"trap '' TERM; {prefix} touch note; echo ready; sleep 1000", outputs=True, stop_grace_period_s=1
+    )
+    large = site.submit(f"{prefix} dd if=/dev/zero of=f bs=1M count=20; {_WAIT}", outputs=True, resources=_DISK)
+
+    def download(id: str) -> dict[str, bytes]:
+        return unpack_files(node.api("GET", f"/api/v1/tasks/{id}/download").raise_for_status().content)
+
+    assert site.wait_for_result(copier) == ("succeeded", 0, "")
+    assert download(copier) == {"copy": content}
+    assert [pod["status"]["phase"] for pod in site.list_objects(copier, "pods")] == ["Failed"], "it holds no capacity"
+    node.api("DELETE", f"/api/v1/tasks/{copier}").raise_for_status()
+    assert (site.wait_for_result(failing), download(failing)) == (("failed", 3, "InstanceExited"), {"note": b"hi\n"})
+    for id, code in ((graceful, 0), (stubborn, 137)):
+        wait_for_output(node, id, "ready")
+        node.api("POST", f"/api/v1/tasks/{id}/stop").raise_for_status()
+        assert (site.wait_for_result(id), download(id)) == (("stopped", code, "Cancelled"), {"note": b""})
+    assert site.wait_for_result(large)[::2] == ("failed", "DiskLimitExceeded")
 
 
 def test_task_whose_pod_is_deleted_or_evicted_is_lost_and_not_repeated(site: Site) -> None:
@@ -124,12 +156,17 @@ def test_task_waits_for_a_quota(site: Site) -> None:
         site.cluster.kubectl("delete", "quota", "one", "-n", site.namespace)
 
 
+@pytest.mark.timeout(900)
 def test_task_survives_a_crash_of_its_node_at_every_step_and_leaves_nothing_behind(site: Site) -> None:
     node = site.node
-    steps = ("kubernetes.controller.created", "kubernetes.secret.applied", "kubernetes.controller.started")
+    steps = [
+        f"kubernetes.{each}"
+        for each in ("controller.created", "secret.applied", "controller.started", "inputs.copied")
+    ]
     for point in (*steps, "task.started"):
         (node.directory / point).touch()
-    id = site.submit(_WAIT)
+    inputs = [{"name": "note", "upload": upload(node, b"hi").json()["id"]}]
+    id = site.submit(f"cp $IARNET_INPUT_DIR/note $IARNET_OUTPUT_DIR; {_WAIT}", inputs=inputs, outputs=True)
     for point in steps:
         until(lambda: node.is_dead, f"the node crashes at {point}", 120)
         node.start()
@@ -144,13 +181,20 @@ def test_task_survives_a_crash_of_its_node_at_every_step_and_leaves_nothing_behi
         "exec", pod, "-n", site.namespace, "--", "sh", "-c", "(sleep 1; touch /go) >/dev/null 2>&1 &"
     )
     site.cluster.kubectl(
-        "wait", f"pod/{pod}", "-n", site.namespace, "--for=jsonpath={.status.phase}=Failed", "--timeout=120s"
+        "wait",
+        f"pod/{pod}",
+        "-n",
+        site.namespace,
+        "--for=jsonpath={.status.containerStatuses[?(@.name=='main')].state.terminated.exitCode}=7",
+        "--timeout=120s",
     )
-    (node.directory / "kubernetes.controller.stopped").touch()
-    node.start()
-    until(lambda: node.is_dead, "the node crashes before it deletes the Job", 120)
+    for point in ("task.decided", "kubernetes.controller.stopped"):
+        (node.directory / point).touch()
+        node.start()
+        until(lambda: node.is_dead, f"the node crashes at {point}", 120)
     node.up()
     assert site.wait_for_result(id) == ("failed", 7, "InstanceExited")
     assert (read_output(node, id), site.count_created_pods(id)) == (["ready", "done"], 1)
+    assert node.api("GET", f"/api/v1/tasks/{id}/download?path=note").text == "hi"
     until(lambda: not list_objects(site.cluster, node, TASK_APP), "the namespace is deleted", 150)
     assert node.api("GET", f"/api/v1/providers/{LOCAL_CLUSTER_ID}").json()["reserved"]["memory_bytes"] == 0

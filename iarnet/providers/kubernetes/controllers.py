@@ -133,6 +133,11 @@ class Workload:
         return get_container_status(self.pod) if self.pod else {}
 
     @property
+    def is_scheduled(self) -> bool:
+        """Whether the instance's pod has a node."""
+        return self.pod is not None and "nodeName" in self.pod["spec"]
+
+    @property
     def run_id(self) -> tuple[str, int]:
         """A value that changes whenever the container starts again, in the same pod or in another."""
         return self.pod["metadata"]["uid"] if self.pod else "", self.container.get("restartCount", 0)
@@ -196,7 +201,7 @@ class Workload:
         if is_terminating(pod) and (is_abandoned or "running" not in state):
             return self._read_task_state_without_pod(disruption)
         terminated = state.get("terminated", {})
-        # The kubelet tells why it has ended a pod only along with the final phase. An injected sidecar prevents that.
+        # The kubelet tells why it has ended a pod only along with the final phase. Other containers delay that.
         if is_finished(pod) or (terminated and len(pod["spec"]["containers"]) > 1):
             return _read_task_end(pod, terminated, disruption)
         if started_at := _parse_time((state.get("running") or terminated).get("startedAt")):

@@ -24,6 +24,7 @@ from iarnet.providers.kubernetes.namespaces import ensure_namespace
 from iarnet.providers.kubernetes.pod_data import PodData, resolve_pod_data
 from iarnet.providers.kubernetes.pod_network import add_pod_networking
 from iarnet.providers.kubernetes.pod_template import build_pod_template
+from iarnet.providers.kubernetes.task_files import add_file_containers
 from iarnet.providers.kubernetes.traffic_manifests import build_task_policy
 from iarnet.providers.kubernetes.workloads import WorkloadView
 from iarnet.runtime import fault_injection
@@ -51,6 +52,8 @@ async def create_workload(
         spec, data, image=image, mounts=mounts, names=names, options=cluster.options, copy_files=copy_files
     )
     add_pod_networking(template, spec, names, await _list_services(cluster, spec.app))
+    if spec.task_files:
+        add_file_containers(template, cluster.options.task_files_image)
     manifest = build_controller(spec, template, (mount.key for mount in mounts), names)
     for mount in mounts:
         await ensure_claim(cluster, spec, mount)

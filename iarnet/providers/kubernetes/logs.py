@@ -50,7 +50,8 @@ async def stream_task_logs(
 
 def get_container_status(pod: Object, container: str = CONTAINER_NAME) -> Object:
     """Return the status of a pod's container, which is empty until the kubelet has reported one."""
-    statuses = pod.get("status", {}).get("containerStatuses") or ()
+    found = pod.get("status", {})
+    statuses = (*(found.get("containerStatuses") or ()), *(found.get("initContainerStatuses") or ()))
     return next((status for status in statuses if status["name"] == container), {})
 
 

@@ -35,6 +35,10 @@ CONTAINER_NAME = "main"
 """The container of a pod that runs the instance."""
 COPY_CONTAINER_NAME = "copy-files"
 """The init container that gives empty volumes the image's files."""
+INPUT_CONTAINER_NAME = "stage-inputs"
+"""The init container that receives a task's input files."""
+OUTPUT_CONTAINER_NAME = "export-outputs"
+"""The container from which a task's output files are read."""
 
 MAX_LABEL_LENGTH = 63
 # A StatefulSet appends 11 characters to its name for the label `controller-revision-hash`.

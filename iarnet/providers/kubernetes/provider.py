@@ -1,8 +1,10 @@
 """The Kubernetes provider."""
 
 import asyncio
-from collections.abc import AsyncIterator, Collection, Sequence
+from collections.abc import AsyncGenerator, AsyncIterator, Collection, Sequence
 from contextlib import aclosing, nullcontext, suppress
+from operator import attrgetter
+from typing import IO
 from weakref import WeakValueDictionary
 
 from iarnet.config.kubernetes import KubernetesOptions
@@ -16,6 +18,7 @@ from iarnet.errors import (
     ProviderUnavailable,
     SpecMismatch,
     StaleEpoch,
+    StopUnconfirmed,
 )
 from iarnet.models.component import HealthCheck
 from iarnet.models.edge import DependencyCondition
@@ -45,17 +48,20 @@ from iarnet.providers.kubernetes.probe import PodProber
 from iarnet.providers.kubernetes.readiness import wait_until_ready
 from iarnet.providers.kubernetes.services import NativeServicesMixin, describe_networking
 from iarnet.providers.kubernetes.start_failures import ShellMissing, wait_for_start
+from iarnet.providers.kubernetes.task_files import copy_inputs, has_input_container_started, stream_outputs
 from iarnet.providers.kubernetes.task_results import inspect_task
-from iarnet.providers.kubernetes.task_termination import remove_task, stop_task, withdraw_task
+from iarnet.providers.kubernetes.task_termination import end_pod, remove_task, stop_task, withdraw_task
 from iarnet.providers.kubernetes.termination import stop_workload
 from iarnet.providers.kubernetes.traffic_admission import withhold_traffic
 from iarnet.providers.kubernetes.usage import UsageReader
 from iarnet.providers.kubernetes.workloads import WorkloadView, watch_workloads
 from iarnet.providers.readiness import build_disappeared_error
+from iarnet.providers.staged_inputs import StagedInputs
 from iarnet.runtime import fault_injection
 
 CAPABILITIES = ProviderCapabilities(
     disk_limit="native",
+    task_files=True,
     app_networks=False,
     port_inspection=False,
     self_healing=True,
@@ -105,6 +111,7 @@ class KubernetesProvider(NativeServicesMixin):
         self._health = HealthReader(self.cluster)
         self._usage = UsageReader(self.cluster)
         self._prober = PodProber(client)
+        self._inputs = StagedInputs(info.id)
         self._epochs: dict[str, int] = {}
         self._locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
 
@@ -133,11 +140,11 @@ class KubernetesProvider(NativeServicesMixin):
         """Create or adopt the instance's controller, and wait until its container has started.
 
         A new instance that cannot start is removed again, except for its claims. Raises as `wait_for_start` does too.
-        A task is returned as soon as its pod has a node, so that it can be stopped while its image is being pulled.
+        A task is returned once its pod has a node and its inputs, so that it can be stopped during its image pull.
         """
         self._validate_spec(spec)
         view = await watch_workloads(self.cluster)
-        if is_task_app(spec.app):
+        if is_task_app(spec.app) or spec.task_files:
             return await self._deploy_task(view, spec)
         try:
             return await self._deploy(view, spec, copy_files=True)
@@ -145,6 +152,26 @@ class KubernetesProvider(NativeServicesMixin):
             instance = await self._deploy(view, spec, copy_files=False)
         note = f"{spec.image} has no shell, so files that it has at the paths of its volumes were not copied there."
         return instance.model_copy(update={"notes": (*instance.notes, note)})
+
+    async def stage_files(self, spec: InstanceSpec, inputs: IO[bytes]) -> None:
+        """Keep the archive until `deploy` has a pod to copy it into."""
+        self._inputs.add(spec.name, inputs)
+
+    async def export_outputs(self, name: str) -> AsyncGenerator[bytes, None]:
+        """Stream the output directory of an exited task from its pod."""
+        view = await watch_workloads(self.cluster)
+        self._require_workload(view, name)
+        async with aclosing(stream_outputs(view, name)) as chunks:
+            async for chunk in chunks:
+                yield chunk
+
+    async def free_task(self, name: str) -> None:
+        """Stop the containers that outlive a task's program, so that its pod no longer holds its requests."""
+        view = await watch_workloads(self.cluster)
+        async with self._lock(name):
+            if workload := view.get(name):
+                with suppress(StopUnconfirmed):
+                    await end_pod(view, workload)
 
     async def remove(self, name: str, epoch: int) -> bool:
         """Stop the instance and delete its controller, which takes its Secret and ConfigMap along. Claims stay."""
@@ -208,7 +235,7 @@ class KubernetesProvider(NativeServicesMixin):
         return {}
 
     async def stop(self, name: str) -> bool:
-        """Scale the instance's controller to zero, or end a task's pod. Return whether it had to be killed."""
+        """Scale the instance's controller to zero, or stop a task's program. Return whether it had to be killed."""
         view = await watch_workloads(self.cluster)
         async with self._lock(name):
             workload = self._require_workload(view, name)
@@ -331,7 +358,8 @@ class KubernetesProvider(NativeServicesMixin):
             async with self._lock(spec.name):
                 self._admit_epoch(view, spec.app, spec.epoch)
                 await self._launch(view, spec, view.get(spec.name), copy_files=False)
-            await wait_for_start(view, spec.name, until_scheduled=True)
+            is_enough = has_input_container_started if spec.task_files else attrgetter("is_scheduled")
+            started = await wait_for_start(view, spec.name, is_enough=is_enough)
         except InsufficientCapacity as error:
             # This error queues the task again, but the cluster may find room for it until its Job is gone.
             async with self._lock(spec.name):
@@ -342,6 +370,8 @@ class KubernetesProvider(NativeServicesMixin):
                         hint="It was stopped. Submit it again, or set retries.",
                     ) from None
             raise
+        if spec.task_files and started and started.instance.state == "pending":
+            await copy_inputs(view, spec.name, self._inputs.require(spec.name))
         if (instance := await inspect_task(view, spec.name)) is None:
             raise build_disappeared_error(spec)
         return instance

@@ -19,7 +19,8 @@ from iarnet.providers.kubernetes.cache import Watch
 from iarnet.providers.kubernetes.cluster import format_describe_command, get_condition, is_terminating
 from iarnet.providers.kubernetes.controllers import Workload, format_reason, is_finished
 from iarnet.providers.kubernetes.kinds import Object
-from iarnet.providers.kubernetes.names import COPY_CONTAINER_NAME
+from iarnet.providers.kubernetes.logs import get_container_status
+from iarnet.providers.kubernetes.names import COPY_CONTAINER_NAME, INPUT_CONTAINER_NAME
 from iarnet.providers.kubernetes.pod_template import COPY_UNSUPPORTED_STATUS
 from iarnet.providers.kubernetes.workloads import WorkloadView
 
@@ -46,11 +47,15 @@ class _Problem(NamedTuple):
 
 
 async def wait_for_start(
-    view: WorkloadView, name: str, replaced_pods: Collection[str] = (), *, until_scheduled: bool = False
+    view: WorkloadView,
+    name: str,
+    replaced_pods: Collection[str] = (),
+    *,
+    is_enough: Callable[[Workload], bool] = lambda _: False,
 ) -> Workload | None:
     """Wait until the instance's container has started, in a pod whose UID is not among `replaced_pods`.
 
-    With `until_scheduled`, it is enough that the pod has a node.
+    `is_enough` ends the wait at an earlier stage.
 
     Returns:
         The workload, which may have exited or been stopped since. None if it was removed.
@@ -74,8 +79,7 @@ async def wait_for_start(
         if current.run_id[0] in replaced_pods:
             return False, diagnosis.find_creation_problem(current)
         problem = diagnosis.find_problem(current)
-        is_scheduled = until_scheduled and current.pod is not None and "nodeName" in current.pod["spec"]
-        return problem is None and (is_scheduled or current.instance.state != "pending"), problem
+        return problem is None and (is_enough(current) or current.instance.state != "pending"), problem
 
     try:
         async with asyncio.timeout(START_TIMEOUT_S):
@@ -120,7 +124,7 @@ class _Diagnosis:
     def find_problem(self, workload: Workload) -> _Problem | None:
         pod = workload.pod
         if workload.is_task and workload.instance.state != "pending":
-            return _find_container_problem(workload, pod) if pod and workload.instance.state == "exited" else None
+            return _find_container_problem(workload, pod) if pod and not is_terminating(pod) else None
         if pod is None or is_terminating(pod):
             return self.find_creation_problem(workload)
         if is_finished(pod) and pod["status"].get("reason") not in (None, "Evicted", "Terminated"):
@@ -207,6 +211,12 @@ def _find_container_problem(workload: Workload, pod: Object) -> _Problem | None:
         problem = f"could not copy its image's files into its volumes: {format_reason(detail)}"
         hint = "Check that the volumes have free space, and that the component's user may read the files."
         return _Problem(_build_error(InstanceFailed if has_run else ShellMissing, workload, problem, hint))
+    staging = _read_detail(get_container_status(pod, INPUT_CONTAINER_NAME))
+    is_unusable = staging.get("reason") in (*_PULL_REASONS, *_CONTAINER_REASONS)
+    if is_unusable and "QPS exceeded" not in staging.get("message", ""):
+        problem = f"cannot run the image that transfers its files: {format_reason(staging)}"
+        hint = "Set the provider's `task_files_image` to a copy of BusyBox that the cluster can pull."
+        return _Problem(_build_error(ImageUnavailable, workload, problem, hint))
     # The kubelet limits its own pull rate, and retries.
     if detail.get("reason") in _PULL_REASONS and "QPS exceeded" not in detail.get("message", ""):
         problem = f"cannot pull its image {workload.identity.image}: {format_reason(detail)}"

@@ -18,7 +18,7 @@ async def inspect_task(view: WorkloadView, name: str) -> Instance | None:
         workload = view.get(name)
     if workload is None:
         return None
-    if workload.pod and workload.instance.exit_code == 0 and await _has_disk_eviction_event(view, workload.pod):
+    if workload.pod and workload.instance.state == "exited" and await _has_disk_eviction_event(view, workload.pod):
         return workload.instance.model_copy(update={"exceeded_disk_limit": True})
     return workload.instance
 

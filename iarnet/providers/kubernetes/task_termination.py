@@ -8,36 +8,47 @@ from iarnet.providers.kubernetes import kinds
 from iarnet.providers.kubernetes.cluster import is_terminating
 from iarnet.providers.kubernetes.controllers import STOP_DEADLINE_S, Workload, is_finished
 from iarnet.providers.kubernetes.logs import get_container_status
+from iarnet.providers.kubernetes.task_files import signal_program
 from iarnet.providers.kubernetes.termination import build_unconfirmed_error, get_stop_timeout_s, stop_workload
 from iarnet.providers.kubernetes.workloads import WorkloadView
 from iarnet.runtime import fault_injection
 
+_KILL_TIMEOUT_S = 60.0
+
 
 async def stop_task(view: WorkloadView, workload: Workload) -> bool:
-    """End a task's pod by giving it a deadline that has passed. Return whether its container had to be killed.
+    """Stop a task's program, and keep its pod. Return whether it had to be killed.
 
     Raises:
         StopUnconfirmed: The pod may still run, because its node does not respond.
     """
-    name, pod = workload.identity.name, workload.pod
-    if workload.instance.state in ("exited", "lost"):
-        return False
-    if pod is None or workload.instance.state != "running":
-        return await stop_workload(view, workload)
+    name, state = workload.identity.name, workload.instance.state
+    if state != "running":
+        return state in ("created", "pending") and await stop_workload(view, workload)
+    # Ending the pod would also delete the task's outputs.
+    if not await _stop_with_signals(view, workload):
+        await end_pod(view, workload)
+    stopped = view.get(name)
+    return bool(stopped and stopped.instance.was_killed and not stopped.instance.oom_killed)
+
+
+async def end_pod(view: WorkloadView, workload: Workload) -> None:
+    """Stop all containers of a task's pod by giving it a deadline that has passed. Raises `StopUnconfirmed`."""
+
+    def has_ended() -> bool:
+        current = view.get(workload.identity.name)
+        return not current or not current.pod or is_finished(current.pod) or current.instance.state == "lost"
+
+    if (pod := workload.pod) is None or has_ended():
+        return
     if not is_terminating(pod):
         metadata, changes = pod["metadata"], {"spec": {"activeDeadlineSeconds": STOP_DEADLINE_S}}
         with suppress(NotFound):
             await view.cluster.client.patch(kinds.POD, metadata["namespace"], metadata["name"], changes)
-
-    def has_stopped() -> bool:
-        return (current := view.get(name)) is None or current.instance.state != "running"
-
     try:
-        await view.cluster.cache.wait_for(has_stopped, timeout_s=get_stop_timeout_s(workload.controller))
+        await view.cluster.cache.wait_for(has_ended, timeout_s=get_stop_timeout_s(workload.controller))
     except TimeoutError:
         raise build_unconfirmed_error(view, workload, pod) from None
-    stopped = view.get(name)
-    return bool(stopped and stopped.instance.was_killed and not stopped.instance.oom_killed)
 
 
 async def remove_task(view: WorkloadView, workload: Workload) -> bool:
@@ -78,3 +89,22 @@ async def withdraw_task(view: WorkloadView, workload: Workload) -> bool:
                         if change.type == "DELETED" or is_finished(change.object):
                             active.remove(uid)
     return not (has_run or active)
+
+
+async def _stop_with_signals(view: WorkloadView, workload: Workload) -> bool:
+    """Stop only the program of a task that has files, as the kubelet would. Return whether that has worked."""
+
+    def has_stopped() -> bool:
+        return (current := view.get(workload.identity.name)) is None or current.instance.state != "running"
+
+    async def wait(timeout_s: float) -> bool:
+        with suppress(TimeoutError):
+            return await view.cluster.cache.wait_for(has_stopped, timeout_s=timeout_s)
+        return False
+
+    if not await signal_program(view, workload, "TERM"):
+        return False
+    if await wait(workload.controller["spec"]["template"]["spec"]["terminationGracePeriodSeconds"]):
+        return True
+    await signal_program(view, workload, "KILL")
+    return await wait(_KILL_TIMEOUT_S)
