@@ -50,7 +50,7 @@ from iarnet.providers.kubernetes.services import NativeServicesMixin, describe_n
 from iarnet.providers.kubernetes.start_failures import ShellMissing, wait_for_start
 from iarnet.providers.kubernetes.task_files import copy_inputs, has_input_container_started, stream_outputs
 from iarnet.providers.kubernetes.task_results import inspect_task
-from iarnet.providers.kubernetes.task_termination import end_pod, remove_task, stop_task, withdraw_task
+from iarnet.providers.kubernetes.task_termination import end_pod, stop_task, stop_task_for_removal, withdraw_task
 from iarnet.providers.kubernetes.termination import stop_workload
 from iarnet.providers.kubernetes.traffic_admission import withhold_traffic
 from iarnet.providers.kubernetes.usage import UsageReader
@@ -424,12 +424,13 @@ class KubernetesProvider(NativeServicesMixin):
                     await self._remove_workload(view, workload)
 
     async def _remove_workload(self, view: WorkloadView, workload: Workload) -> bool:
-        if workload.is_task:
-            return await remove_task(view, workload)
         # The controller goes last, so that a retry still waits for the pod before a successor mounts its volumes.
-        was_killed = await stop_workload(view, workload)
+        was_killed = await (stop_task_for_removal if workload.is_task else stop_workload)(view, workload)
         fault_injection.crash_if_fault_armed("kubernetes.controller.stopped")
-        await self.cluster.delete(workload.controller)
+        if workload.is_task and workload.instance.state == "pending":
+            await withdraw_task(view, workload)
+        else:
+            await self.cluster.delete(workload.controller)
         self._prober.forget(workload.identity.name)
         return was_killed
 

@@ -11,7 +11,6 @@ from iarnet.providers.kubernetes.logs import get_container_status
 from iarnet.providers.kubernetes.task_files import signal_program
 from iarnet.providers.kubernetes.termination import build_unconfirmed_error, get_stop_timeout_s, stop_workload
 from iarnet.providers.kubernetes.workloads import WorkloadView
-from iarnet.runtime import fault_injection
 
 _KILL_TIMEOUT_S = 60.0
 
@@ -51,21 +50,14 @@ async def end_pod(view: WorkloadView, workload: Workload) -> None:
         raise build_unconfirmed_error(view, workload, pod) from None
 
 
-async def remove_task(view: WorkloadView, workload: Workload) -> bool:
-    """Stop a task and delete its Job. Return whether its container had to be killed.
+async def stop_task_for_removal(view: WorkloadView, workload: Workload) -> bool:
+    """Stop a task if it is running. Return whether it had to be killed.
 
     A pod on a node that does not respond is left to Kubernetes, which ends it when the node returns.
     """
-    was_killed = False
-    if workload.instance.state == "running":
-        with suppress(StopUnconfirmed):
-            was_killed = await stop_task(view, workload)
-    fault_injection.crash_if_fault_armed("kubernetes.controller.stopped")
-    if workload.instance.state == "pending":
-        await withdraw_task(view, workload)
-    else:
-        await view.cluster.delete(workload.controller)
-    return was_killed
+    with suppress(StopUnconfirmed):
+        return workload.instance.state == "running" and await stop_task(view, workload)
+    return False
 
 
 async def withdraw_task(view: WorkloadView, workload: Workload) -> bool:
