@@ -90,6 +90,8 @@ VIEWS = {
     "overview": View("", "canvas"),
     "palette": View("", "canvas", lambda page: page.keyboard.press("Control+k")),
     "apps": View("apps"),
+    "host": View("host", "canvas"),
+    "node-log": View("node-log", "[role=log]"),
     "import": View("import"),
     "import-components": View("import?app=shop-staging", "[role=group][aria-label=api]"),
     "import-graph": View("import?app=shop-staging&view=graph", _GRAPH),

@@ -26,7 +26,8 @@ def test_overview_stays_live_across_a_restart(
     running = page.get_by_role("group", name="Running applications")
     expect(page.get_by_text("Deploy your first application")).to_be_visible()
     expect(health).to_contain_text("Everything is healthy")
-    expect(page.get_by_role("meter", name="Memory")).to_have_attribute("aria-valuenow", re.compile(r"\d+"))
+    capacity = page.get_by_role("region", name="Capacity")
+    expect(capacity.get_by_role("meter", name="Memory")).to_have_attribute("aria-valuenow", re.compile(r"\d+"))
     assert_accessible(page)
     page.evaluate("window.isSamePage = true")
 

@@ -15,6 +15,8 @@ export const pages: RouteObject[] = [
   { path: "resources", lazy: page(() => import("./features/resources/ResourcesPage")) },
   { path: "network", lazy: page(() => import("./features/network/NetworkPage")) },
   { path: "status", lazy: page(() => import("./features/status/StatusPage")) },
+  { path: "host", lazy: page(() => import("./features/host/HostPage")) },
+  { path: "node-log", lazy: page(() => import("./features/host/NodeLogPage")) },
   {
     path: "apps/:app",
     lazy: page(() => import("./features/app/AppLayout")),

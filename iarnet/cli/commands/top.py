@@ -153,8 +153,9 @@ def _list_host_rows(host: dict[str, Any], history: dict[str, Any]) -> Iterator[t
         yield "cpu", _format_percent(cpu["percent"]), draw("cpu_percent", 100), f"load {load}"
     for name in ("memory", "disk"):
         if space := host[name]:
-            detail = f"{format_bytes(space['used_bytes'])} of {format_bytes(space['total_bytes'])}"
-            yield name, _format_percent(space["percent"]), draw(f"{name}_bytes", space["total_bytes"]), detail
+            used, free = space["used_bytes"], space["available_bytes"]
+            trend = draw(f"{name}_bytes", used + free)
+            yield name, _format_percent(space["percent"]), trend, f"{format_bytes(free)} free"
     for name in ("received", "sent") if host["network"] else ():
         metric = f"{name}_bytes_per_s"
         peak = max((value for value in history[metric] if value is not None), default=0)

@@ -1,4 +1,14 @@
-import { Activity, Boxes, FolderGit2, LayoutDashboard, ListChecks, Network, Server } from "lucide-react";
+import {
+  Activity,
+  Boxes,
+  Cpu,
+  FolderGit2,
+  LayoutDashboard,
+  ListChecks,
+  Network,
+  ScrollText,
+  Server,
+} from "lucide-react";
 
 /** The top-level pages, in the order of the sidebar. */
 export const NAVIGATION = [
@@ -9,4 +19,6 @@ export const NAVIGATION = [
   { name: "resources", to: "/resources", icon: Server },
   { name: "network", to: "/network", icon: Network },
   { name: "status", to: "/status", icon: Activity },
+  { name: "host", to: "/host", icon: Cpu },
+  { name: "nodeLog", to: "/node-log", icon: ScrollText },
 ] as const;

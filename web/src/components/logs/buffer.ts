@@ -22,6 +22,15 @@ export interface LogStream {
 
 export const INITIAL_STREAM: LogStream = { lines: [], truncated: false, state: "connecting", problems: [] };
 
+/** The color of each state of a stream. */
+export const STREAM_TONES = {
+  connecting: "neutral",
+  live: "success",
+  reconnecting: "warning",
+  ended: "neutral",
+  failed: "danger",
+} as const;
+
 /** Collects the lines and the state of a followed log, and publishes them in batches until `signal` aborts. */
 export class LogBuffer {
   stream = INITIAL_STREAM;

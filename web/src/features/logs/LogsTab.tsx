@@ -2,7 +2,7 @@ import { ScrollText } from "lucide-react";
 import { useCallback, useMemo } from "react";
 import { Link, useSearchParams } from "react-router";
 import { Alert, CopyCliCommand, EmptyState, Page, Problem, Select, Spinner, StatusDot } from "@/components";
-import { type LogLine, type LogStream, LogViewer, MAX_LINES, useLogStream } from "@/components/logs";
+import { type LogLine, type LogStream, LogViewer, MAX_LINES, STREAM_TONES, useLogStream } from "@/components/logs";
 import { useApp } from "@/features/app/queries";
 import { getDeploymentPath } from "@/features/deployments/follow";
 import { formatNumber } from "@/lib/format";
@@ -11,13 +11,6 @@ import { useT } from "./locales";
 
 const TAILS = [1000, 10_000, MAX_LINES] as const;
 const MAX_CLI_TAIL = 10_000;
-const TONES = {
-  connecting: "neutral",
-  live: "success",
-  reconnecting: "warning",
-  ended: "neutral",
-  failed: "danger",
-} as const;
 
 /** Follow the logs of an application's instances. */
 export default function LogsTab() {
@@ -112,7 +105,7 @@ export default function LogsTab() {
         status={
           <>
             <span role="status" className="flex items-center gap-1.5">
-              <StatusDot tone={TONES[log.state]} />
+              <StatusDot tone={STREAM_TONES[log.state]} />
               {t(`states.${log.state}`)}
             </span>
             {log.truncated && <span>{t("limited")}</span>}

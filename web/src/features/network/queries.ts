@@ -36,7 +36,7 @@ export function useNetwork() {
     refetchInterval: MEASURE_INTERVAL_MS,
   });
   const { data: resources } = useQuery(resourcesQuery);
-  const { data: workloads } = useQuery(workloadsQuery);
+  const workloads = useQuery(workloadsQuery).data?.workloads;
   const nodes: NetworkNode[] = query.data ? buildNodes({ ...query.data, links, resources, workloads, leases }) : [];
   return { query, nodes };
 }

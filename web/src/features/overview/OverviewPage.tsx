@@ -2,6 +2,7 @@ import { useQuery } from "@tanstack/react-query";
 import { FolderGit2, Plus } from "lucide-react";
 import { Link } from "react-router";
 import { Button, Card, EmptyState, Page, PageHeader } from "@/components";
+import { HostCard } from "@/features/host/HostCard";
 import { RecentTasksCard } from "@/features/tasks/RecentTasksCard";
 import { CapacityCard } from "./CapacityCard";
 import { DeploymentsCard, FailuresCard } from "./DeploymentCards";
@@ -38,6 +39,7 @@ export default function OverviewPage() {
         </Card>
       )}
       <Tiles />
+      <HostCard />
       <div className="grid gap-4 xl:grid-cols-5 xl:*:odd:col-span-3 xl:*:even:col-span-2">
         <CapacityCard />
         <HealthCard />

@@ -13,10 +13,11 @@ export const resourcesQuery = queryOptions({
   refetchInterval: 10_000,
 });
 
-/** The instances of each component on each provider. */
+/** The instances of each component, and the active tasks, on each provider. Notices cover only the instances. */
 export const workloadsQuery = queryOptions({
   queryKey: ["apps", "workloads"],
-  queryFn: async () => (await unwrap(api.GET("/api/v1/workloads"))).workloads,
+  queryFn: () => unwrap(api.GET("/api/v1/workloads")),
+  refetchInterval: 5000,
 });
 
 /** Load the providers again, and resolve when they are current. */

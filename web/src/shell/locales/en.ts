@@ -11,6 +11,8 @@ export const en = {
     resources: "Resources",
     network: "Network",
     status: "Status",
+    host: "Host",
+    nodeLog: "Node log",
   },
   notifications: "Notifications",
   reload: "Reload",

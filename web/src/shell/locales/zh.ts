@@ -14,6 +14,8 @@ export const zh: Translation<typeof en> = {
     resources: "算力资源",
     network: "网络",
     status: "运行状态",
+    host: "主机",
+    nodeLog: "节点日志",
   },
   notifications: "通知",
   reload: "重新加载",

@@ -85,7 +85,7 @@ export const zh: Translation<typeof en> = {
     certificate: "证书到期",
     network: "网络 ID",
     details: "详情",
-    workloads: "运行中的应用",
+    workloads: "运行中的应用和任务",
     guests: "为其他成员运行：{{names}}",
     resources: "算力资源",
     noResources: "此节点没有提供算力资源。",

@@ -139,7 +139,8 @@ export const en = {
   panel: {
     capacity: "Capacity",
     workloads: "What runs here",
-    noWorkloads: "None of this node’s applications run here.",
+    noWorkloads: "None of this node’s applications or tasks run here.",
+    task: "Task",
     running: "{{running}} of {{total}} running",
     history: "Usage history",
     node: "Connected through",

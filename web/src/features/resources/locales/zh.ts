@@ -135,8 +135,9 @@ export const zh: Translation<typeof en> = {
   },
   panel: {
     capacity: "容量",
-    workloads: "运行中的应用",
-    noWorkloads: "本节点的应用都没有在此运行。",
+    workloads: "运行中的应用和任务",
+    noWorkloads: "本节点的应用和任务都没有在此运行。",
+    task: "任务",
     running: "{{running}}/{{total}} 运行中",
     history: "使用历史",
     node: "接入节点",
