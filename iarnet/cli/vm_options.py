@@ -43,10 +43,11 @@ def parse_vm_options(
             raise InvalidInput(
                 f"The boot timeout {error}.", where="--boot-timeout", hint="For example: 2m."
             ) from None
-    return {"vm": options or None, "ports": [_parse_port(text) for text in publish] or None}
+    return {"vm": options or None, "ports": [parse_published_port(text) for text in publish] or None}
 
 
-def _parse_port(text: str) -> SpecFields:
+def parse_published_port(text: str) -> SpecFields:
+    """Convert `[[IP:]HOST_PORT:]PORT` to the fields of a `ForwardedPort`. Raises `InvalidInput`."""
     if not (match := _PUBLISHED_PORT.fullmatch(text)):
         hint = "Use 80, 8080:80, 127.0.0.1:8080:80 or 127.0.0.1::80."
         raise InvalidInput(f"Invalid port `{text}`.", where="--publish", hint=hint)

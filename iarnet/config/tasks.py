@@ -55,7 +55,7 @@ class VmTaskSettings(Value):
         default=1800.0, ge=1, le=86400, alias="download_timeout", description="time limit of a disk image's download"
     )
     boot_timeout_s: Seconds = Field(
-        default=300.0,
+        default=240.0,  # less than a task's default timeout, which would hide the cause
         ge=0,
         le=86400,
         alias="boot_timeout",

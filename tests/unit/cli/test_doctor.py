@@ -22,7 +22,7 @@ def run_doctor(tmp_path, free_port):
     def at(*, running: bool = False, environ: dict | None = None, **flags):
         base = {"data_dir": str(tmp_path / "data"), "listen_addr": f"127.0.0.1:{free_port}"}
         base |= {"docker.host": "none", "docker.network_pool": "203.0.113.0/24"}
-        base |= {"temporal.port": 0, "temporal.ui_port": 0}
+        base |= {"temporal.port": 0, "temporal.ui_port": 0, "tasks.vm.enabled": False}
         keys = {key.replace("__", "."): value for key, value in flags.items()}
         settings = load_settings(None, {}, base | keys, cwd=tmp_path).settings
         machine = DoctorCheckContext(settings, environ or dict(os.environ), running)
@@ -69,6 +69,12 @@ def test_all_checks_pass_on_complete_machine(run_doctor):
         ({"temporal__binary": "/bin/false"}, "temporal", "failed to run", "Reinstall"),
         ({"gateway__binary": "/no/envoy"}, "envoy", "/no/envoy", "gateway.binary"),
         ({"gateway__binary": "/bin/false"}, "envoy", "failed to run", "Reinstall"),
+        (
+            {"tasks__vm__enabled": True, "tasks__vm__binary": "/no/qemu"},
+            "virtual machines",
+            "/no/qemu",
+            "Install QEMU",
+        ),
         ({"temporal__address": "127.0.0.1:1"}, "temporal", "is unreachable", "`temporal.address`"),
         ({"docker__host": "unix:///no/docker.sock"}, "docker", "no engine is reachable", "`docker.host`"),
         ({"docker__host": "tcp://127.0.0.1:1"}, "docker", "no engine is reachable", "`docker.host`"),

@@ -18,7 +18,8 @@ import pytest
 from pycdlib.pycdlib import PyCdlib
 from pydantic import ValidationError
 
-from iarnet.errors import ImageUnavailable, PortTaken, ProviderRefused
+from iarnet.cli.vm_options import parse_published_port
+from iarnet.errors import ImageUnavailable, InvalidInput, PortTaken, ProviderRefused
 from iarnet.models.instance import InstanceSpec, PortBinding
 from iarnet.models.task import TaskSpec
 from iarnet.models.workload import TASK_APP
@@ -175,3 +176,22 @@ def test_refuses_port_that_qemu_cannot_forward(fields: dict[str, Any]) -> None:
 def test_rejects_invalid_task(fields: dict[str, Any], problem: str) -> None:
     with pytest.raises(ValidationError, match=problem):
         TaskSpec.model_validate({"type": "vm", "image": "disk"} | fields)
+
+
+@pytest.mark.parametrize(
+    ("text", "fields"),
+    [
+        ("80", {}),
+        ("8080:80", {"host_port": 8080}),
+        ("127.0.0.1:8080:80", {"host_ip": "127.0.0.1", "host_port": 8080}),
+        ("127.0.0.1::80", {"host_ip": "127.0.0.1"}),
+    ],
+)
+def test_parses_published_port(text: str, fields: dict[str, Any]) -> None:
+    assert parse_published_port(text) == {"port": 80} | fields
+
+
+@pytest.mark.parametrize("text", ["", "80/udp", "127.0.0.1:80", "1:2:3:4"])
+def test_rejects_malformed_published_port(text: str) -> None:
+    with pytest.raises(InvalidInput):
+        parse_published_port(text)
