@@ -41,6 +41,7 @@ _inspect_installation = cache(inspect_installation)
 class QemuHarness:
     start_timeout_s = BOOT_TIMEOUT_S
     memory_overhead_bytes = QEMU_OVERHEAD_BYTES
+    scratch_file = "/dev/vda"  # the guest keeps its files in memory
 
     def __init__(self, directory: Path, options: QemuOptions, sockets: ExitStack) -> None:
         self.owner, self.app, self.image = "test", "shop", "minimal"

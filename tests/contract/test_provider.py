@@ -369,7 +369,7 @@ async def test_job_reads_its_inputs_and_its_outputs_are_exported(harness: Provid
 async def test_disk_measurement_counts_what_an_instance_has_written(harness: ProviderHarness) -> None:
     await harness.provider.check_health()
     disks = require_disk_measurement(harness.provider)
-    script = "dd if=/dev/zero of=/tmp/filler bs=1048576 count=3"
+    script = f"dd if=/dev/zero of={getattr(harness, 'scratch_file', '/tmp/filler')} bs=1048576 count=3"
     spec = instance_spec(harness, kind="job", command=("sh", "-c", script), ports=())
     with pytest.raises(NotFound):
         await disks.measure_disk(spec.name)
