@@ -100,8 +100,10 @@ async def list_task_files(task_id: TaskId, tasks: TasksDep) -> TaskFileList:
     operation_id="downloadTaskFiles",
     summary="Download a task's output files",
     response_class=StreamingResponse,
-    responses={200: {"description": "The file or the archive.", "content": _BINARY_CONTENT}}
-    | error_responses(NotFound, Conflict),
+    responses={
+        200: {"description": "The file or the archive.", "content": _BINARY_CONTENT},
+        **error_responses(NotFound, Conflict),
+    },
     dependencies=[require("logs.read", "task")],
 )
 async def download_task_files(

@@ -60,7 +60,9 @@ def read_template_file(session: CliSession, path: str) -> dict[str, Any]:
 def format_template_file(template: TaskTemplate) -> str:
     """Return a template as the YAML that `read_template_file` reads, without the fields that have their defaults."""
     spec = template.spec.model_dump(mode="json", exclude_defaults=True)
-    amounts = {("resources", key): value for key, value in spec.pop("resources", {}).items()}
+    amounts: dict[tuple[str, ...], Any] = {
+        ("resources", key): value for key, value in spec.pop("resources", {}).items()
+    }
     amounts |= {path: spec.pop(path[0]) for path in _QUANTITY_NAMES if path[0] in spec}
     quantities = {_QUANTITY_NAMES[path]: _format_quantity(path[-1], value) for path, value in amounts.items()}
     header = template.model_dump(mode="json", include={"description", "parameters"}, exclude_defaults=True)
