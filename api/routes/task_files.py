@@ -7,6 +7,7 @@ from urllib.parse import quote
 
 from fastapi import APIRouter, Query, Request
 from fastapi.responses import StreamingResponse
+from pydantic import Field
 from starlette.requests import ClientDisconnect
 
 from api.errors import error_responses
@@ -41,7 +42,7 @@ class TaskFileList(Value):
 class TaskFileLimits(Value):
     """The most that the inputs of one task may hold, and likewise its outputs. Directories count as files."""
 
-    max_bytes: int
+    max_bytes: int = Field(examples=[104857600])
     max_files: int
 
 

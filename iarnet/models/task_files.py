@@ -71,7 +71,7 @@ class ResolvedInput(Value):
 class TaskFile(Value):
     """A file or directory. `path` is relative, and empty only for the upload of a single file."""
 
-    path: str
+    path: str = Field(examples=["results/summary.csv"])
     type: FileType = "file"
     size_bytes: int = 0
     is_executable: StrictBoolean = False
@@ -98,7 +98,7 @@ class TaskUpload(Value):
 
     id: UploadId
     type: FileType
-    size_bytes: int
+    size_bytes: int = Field(examples=[2048])
     file_count: int
     expires_at: Timestamp
 

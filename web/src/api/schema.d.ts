@@ -30,7 +30,7 @@ export interface paths {
         };
         /**
          * Get Prometheus metrics
-         * @description Return request, error, latency, byte and connection metrics per component and user-defined route.
+         * @description Return traffic metrics per component and user-defined route, and the number of tasks in each state.
          */
         get: operations["getMetrics"];
         put?: never;
@@ -313,6 +313,94 @@ export interface paths {
          * @description Start a stopped application at its last revision, or deploy the latest commit of any other.
          */
         post: operations["compatDeploy"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/tasks": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List tasks
+         * @description Return the newest 1,000 tasks, newest first.
+         */
+        get: operations["compatListTasks"];
+        put?: never;
+        /**
+         * Create a task
+         * @description Queue a task. One that can never fit is refused.
+         */
+        post: operations["compatCreateTask"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/tasks/{task_id}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Get a task
+         * @description Return a task with its status.
+         */
+        get: operations["compatGetTask"];
+        put?: never;
+        post?: never;
+        /**
+         * Delete a task
+         * @description Stop a task, wait for it, and delete it with its log. If it has not ended 30 s after its grace period: 409.
+         */
+        delete: operations["compatDeleteTask"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/tasks/{task_id}/stop": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Stop a task
+         * @description Request that a task stops, and keep its record and log.
+         */
+        post: operations["compatStopTask"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/tasks/{task_id}/logs": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Get a task's output
+         * @description Return the last lines of standard output and standard error, oldest first.
+         */
+        get: operations["compatGetTaskLogs"];
+        put?: never;
+        post?: never;
         delete?: never;
         options?: never;
         head?: never;
@@ -3080,6 +3168,12 @@ export interface components {
              */
             port: number;
             /**
+             * Machine
+             * @description Equal for the owner's providers that share one host.
+             * @default
+             */
+            machine: string;
+            /**
              * Status
              * @default active
              * @enum {string}
@@ -4871,6 +4965,169 @@ export interface components {
              * @example 0
              */
             gpu: number;
+        };
+        /**
+         * CompatTask
+         * @description A task. `message` says why it is pending or did not complete. `provider` is that of its last attempt.
+         */
+        CompatTask: {
+            /**
+             * Id
+             * @example 3f9a1c07be52
+             */
+            id: string;
+            /** Name */
+            name: string;
+            /**
+             * Type
+             * @enum {string}
+             */
+            type: "container" | "process" | "vm";
+            /** Image */
+            image: string;
+            /** Command */
+            command: string;
+            /** Args */
+            args: string[];
+            /** Env */
+            env: {
+                [key: string]: string;
+            };
+            /**
+             * Cpu
+             * @description cores
+             */
+            cpu: number;
+            /**
+             * Memory
+             * @description MiB
+             */
+            memory: number;
+            /**
+             * Disk
+             * @description MiB; 0 means no limit
+             */
+            disk: number;
+            /**
+             * Gpu
+             * @description devices
+             */
+            gpu: number;
+            /**
+             * Timeout
+             * @description seconds; 0 means no limit
+             */
+            timeout: number;
+            /**
+             * Status
+             * @enum {string}
+             */
+            status: "pending" | "running" | "completed" | "failed" | "stopped";
+            /** Message */
+            message: string;
+            /** Exit Code */
+            exit_code: number | null;
+            /** Provider */
+            provider: string;
+            /**
+             * Created At
+             * Format: date-time
+             * @example 2026-12-24T18:00:00Z
+             */
+            created_at: string;
+            /** Started At */
+            started_at: string | null;
+            /** Finished At */
+            finished_at: string | null;
+        };
+        /**
+         * CompatTaskBody
+         * @description A task to run. `command` is the program, and no shell reads it. Null selects the node's default.
+         */
+        CompatTaskBody: {
+            /** Name */
+            name?: string | null;
+            /**
+             * Type
+             * @default container
+             * @enum {string}
+             */
+            type?: "container" | "process" | "vm";
+            /**
+             * Image
+             * @default
+             */
+            image?: string;
+            /**
+             * Command
+             * @default
+             */
+            command?: string;
+            /**
+             * Args
+             * @default []
+             */
+            args?: string[];
+            /**
+             * Env
+             * @default {}
+             */
+            env?: {
+                [key: string]: string;
+            };
+            /**
+             * Cpu
+             * @description cores
+             * @default 1
+             */
+            cpu?: number;
+            /**
+             * Memory
+             * @description MiB
+             * @default 256
+             */
+            memory?: number;
+            /**
+             * Disk
+             * @description MiB; 0 means no limit
+             * @default 0
+             */
+            disk?: number;
+            /**
+             * Gpu
+             * @description devices
+             * @default 0
+             */
+            gpu?: number;
+            /** Timeout */
+            timeout?: number | null;
+            /**
+             * Retries
+             * @default 0
+             */
+            retries?: number;
+            /**
+             * Priority
+             * @default 0
+             */
+            priority?: number;
+            /** Cleanup */
+            cleanup?: boolean | null;
+            /** Idempotency Key */
+            idempotency_key?: string | null;
+        };
+        /**
+         * CompatTaskLog
+         * @description Lines of a task's output.
+         */
+        CompatTaskLog: {
+            /**
+             * Id
+             * @example 3f9a1c07be52
+             */
+            id: string;
+            /** Logs */
+            logs: string[];
         };
         /**
          * Component
@@ -10272,7 +10529,10 @@ export interface components {
          * @description A file or directory. `path` is relative, and empty only for the upload of a single file.
          */
         TaskFile: {
-            /** Path */
+            /**
+             * Path
+             * @example results/summary.csv
+             */
             path: string;
             /**
              * Type
@@ -10296,7 +10556,10 @@ export interface components {
          * @description The most that the inputs of one task may hold, and likewise its outputs. Directories count as files.
          */
         TaskFileLimits: {
-            /** Max Bytes */
+            /**
+             * Max Bytes
+             * @example 104857600
+             */
             max_bytes: number;
             /** Max Files */
             max_files: number;
@@ -10688,7 +10951,10 @@ export interface components {
              * @enum {string}
              */
             type: "file" | "directory";
-            /** Size Bytes */
+            /**
+             * Size Bytes
+             * @example 2048
+             */
             size_bytes: number;
             /** File Count */
             file_count: number;
@@ -12133,6 +12399,186 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["CompatDeployAccepted"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    compatListTasks: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["CompatTask"][];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    compatCreateTask: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["CompatTaskBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            201: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["CompatTask"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    compatGetTask: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                task_id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["CompatTask"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    compatDeleteTask: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                task_id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    compatStopTask: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                task_id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            202: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["CompatTask"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    compatGetTaskLogs: {
+        parameters: {
+            query?: {
+                lines?: number;
+            };
+            header?: never;
+            path: {
+                task_id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["CompatTaskLog"];
                 };
             };
             default: {
