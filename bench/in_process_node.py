@@ -15,7 +15,7 @@ from temporalio.client import Client
 from bench.gateway_fixture import cpu_s
 from iarnet.config.sections import DockerSettings, GatewaySettings, GitSettings, LoggingSettings, TemporalSettings
 from iarnet.config.settings import Settings
-from iarnet.config.tasks import ProcessTaskSettings, TaskSettings
+from iarnet.config.tasks import ProcessTaskSettings, TaskSettings, VmTaskSettings
 from iarnet.providers.memory.provider import MemoryProvider
 from workers.node import run_node
 
@@ -97,7 +97,7 @@ async def run_in_process_node(
         temporal=temporal,
         docker=DockerSettings(host="none"),
         gateway=GatewaySettings(enabled=False),
-        tasks=TaskSettings(process=ProcessTaskSettings(enabled=False)),
+        tasks=TaskSettings(process=ProcessTaskSettings(enabled=False), vm=VmTaskSettings(enabled=False)),
         git=GitSettings(allow_file=True),
         logging=LoggingSettings(output=str(directory / "node.log")),
         **overrides,

@@ -2,21 +2,23 @@
 
 import asyncio
 import time
-from collections.abc import Awaitable, Callable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from typing import NamedTuple
 
 import structlog
 
 from iarnet.errors import IarnetError, InsufficientCapacity, NotFound
+from iarnet.models.provider import ProviderState
 from iarnet.models.resources import Resources
 from iarnet.models.task import ACTIVE_STATES, WAITING_STATES, Task, TaskNotice
 from iarnet.models.workload import is_task_app
 from iarnet.placement.capacity import add_reservation
 from iarnet.placement.task_queue import ProviderRefusal, plan_dispatch
+from iarnet.planning.node_selection import is_provider_stale
 from iarnet.planning.task_lifecycle import begin_attempt
 from iarnet.runtime import fault_injection
-from iarnet.store.base import Store
+from iarnet.store.base import Clock, Store
 from iarnet.tasks.base import TaskPolicy, TaskReservations, TaskWorkflows
 from iarnet.tasks.peer_requests import PeerRequests
 
@@ -43,12 +45,13 @@ class TaskDispatcher:
     """
 
     def __init__(
-        self, store: Store, workflows: TaskWorkflows, reservations: TaskReservations, policy: TaskPolicy
+        self, store: Store, workflows: TaskWorkflows, reservations: TaskReservations, policy: TaskPolicy, clock: Clock
     ) -> None:
         self.on_dispatch: Callable[[frozenset[str]], None] = lambda provider_ids: None
         self._store = store
         self._workflows = workflows
         self._policy = policy
+        self._clock = clock
         self._dispatch_due = asyncio.Event()
         self._notices_due = asyncio.Event()
         self._pauses: dict[str, _Pause] = {}
@@ -129,7 +132,7 @@ class TaskDispatcher:
                 planned[id] = add_reservation(planned[id], [task.spec.resources.to_resources()])
         paused = [ProviderRefusal(id, pause.reason) for id, pause in self._pauses.items() if pause.until > now]
         borrowed = await self._sum_borrowed_tasks()
-        refusals = [*self._peers.refusals, *paused]
+        refusals = [*self._peers.refusals, *paused, *self._refuse_stale(states.values())]
         decisions = plan_dispatch([*waiting.values()], active, [*planned.values()], limit, refusals, borrowed)
         for decision in (each for each in decisions if each.provider_id):
             if (state := states[decision.provider_id]).info.node_id:
@@ -148,6 +151,12 @@ class TaskDispatcher:
         await tasks.set_messages(
             {d.task_id: d.reason for d in changed if not (is_provisional and waiting[d.task_id].message)}
         )
+
+    def _refuse_stale(self, states: Iterable[ProviderState]) -> list[ProviderRefusal]:
+        """Keep tasks off the providers of a node on this store that is down. Their last state says `active`."""
+        others = (s for s in states if self._policy.shares_store and s.info.home != self._policy.node)
+        stale = (state.info for state in others if is_provider_stale(state, self._clock()))
+        return [ProviderRefusal(info.id, f"Node {info.home} has stopped reporting it.") for info in stale]
 
     async def _sum_borrowed_tasks(self) -> dict[str, Resources]:
         """Sum the resources of other nodes' running tasks by provider ID."""

@@ -4,13 +4,14 @@ import asyncio
 from collections.abc import AsyncIterator
 from contextlib import aclosing
 from dataclasses import dataclass
+from datetime import timedelta
 from pathlib import Path
 
 import pytest
 
 from iarnet.config.tasks import TaskSettings
 from iarnet.errors import InsufficientCapacity, ProviderRefused, ProviderUnavailable
-from iarnet.models.provider import ProviderHealth, ProviderState
+from iarnet.models.provider import ProviderHealth, ProviderInfo, ProviderState
 from iarnet.models.resources import GIB, Capacity, Resources
 from iarnet.models.task import Task, TaskNotice, TaskSpec
 from iarnet.network.base import PeerMethod
@@ -94,7 +95,7 @@ async def borrower(tmp_path: Path) -> AsyncIterator[Borrower]:
             ProviderState(info=provider.info, status="active", capacity=capacity, health=health, seen_at=clock())
         )
         policy = create_task_policy(TaskSettings(), node="here", owner=BORROWER, shares_store=False)
-        dispatcher = TaskDispatcher(store, _IdleWorkflows(), PeerReservations(pair.borrower.calls), policy)
+        dispatcher = TaskDispatcher(store, _IdleWorkflows(), PeerReservations(pair.borrower.calls), policy, clock)
         (task,) = await store.tasks.submit(
             expand_submission([TaskSpec(image="work", cleanup=True)], "k", "", clock())
         )
@@ -102,6 +103,20 @@ async def borrower(tmp_path: Path) -> AsyncIterator[Borrower]:
             images = SingleImageSource("other", [])
             runner = TaskRunner(store, providers, images, secrets, dispatcher, janitor, policy, clock)
             yield Borrower(pair, engine, store, runner, task.id)
+
+
+async def test_provider_of_a_stopped_node_on_the_same_store_gets_no_task(borrower: Borrower) -> None:
+    store, (peer,) = borrower.store, await borrower.store.providers.list_states()
+    await store.providers.unregister(peer.info.id)
+    info = ProviderInfo(id="theirs", name="theirs", type="docker", home="there")
+    await store.providers.save_state(
+        peer.model_copy(update={"info": info, "seen_at": clock() - timedelta(minutes=2)})
+    )
+    policy = create_task_policy(TaskSettings(), node="here", owner=BORROWER, shares_store=True)
+    reservations = PeerReservations(borrower.pair.borrower.calls)
+    await TaskDispatcher(store, _IdleWorkflows(), reservations, policy, clock).dispatch()
+    (task,) = await store.tasks.list_tasks(["queued"])
+    assert "Node there has stopped reporting it" in task.message
 
 
 async def test_refused_task_waits_at_the_owner_without_asking_again(borrower: Borrower) -> None:

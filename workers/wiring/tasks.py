@@ -66,7 +66,7 @@ def create_task_service(
     policy = create_task_policy(
         settings.tasks, node=settings.node_name, owner=owner, shares_store=settings.shares_store
     )
-    dispatcher = TaskDispatcher(store, TemporalTaskWorkflows(client), PeerReservations(calls), policy)
+    dispatcher = TaskDispatcher(store, TemporalTaskWorkflows(client), PeerReservations(calls), policy, clock)
     return TaskService(store, providers, secrets, dispatcher, TaskJanitor(store, providers, owner), policy, clock)
 
 

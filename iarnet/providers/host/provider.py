@@ -14,7 +14,7 @@ from collections.abc import AsyncIterator, Callable, Iterator
 from contextlib import asynccontextmanager, contextmanager, suppress
 from pathlib import Path
 from secrets import token_hex
-from typing import Any, Self, TypeVar, cast
+from typing import Any, TypeVar, cast
 
 from pydantic import ValidationError
 
@@ -297,7 +297,7 @@ class HostProvider(ABC):
 
     def create_partition(self, owner: str, secrets: SecretReader, images: ImagePolicy) -> ProviderPartition:
         """Return a provider that sees only the instances of `owner`. It has the same capabilities."""
-        partition: Self = copy.copy(self)
+        partition = copy.copy(self)
         partition._owner, partition._secrets, partition._epochs = owner, secrets, {}
         partition._is_borrowed = True
         return cast(ProviderPartition, partition)
