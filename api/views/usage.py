@@ -12,7 +12,7 @@ from iarnet.models.app import App
 from iarnet.models.base import Timestamp, Value
 from iarnet.models.host import HOST_METRICS
 from iarnet.models.instance import InstanceRecord, InstanceState
-from iarnet.models.task import Task, TaskResources
+from iarnet.models.task import Task, TaskId, TaskResources
 from iarnet.models.usage import METRICS, RANGES, Usage, UsagePoint, UsageRange, UsageReport, sum_metrics, sum_usage
 from iarnet.models.workload import WorkloadType
 from iarnet.store.base import Store
@@ -67,7 +67,7 @@ class AppUsageList(Value):
 class TaskUsage(Value):
     """The current usage of a running task, and the `resources` that it has reserved."""
 
-    id: str
+    id: TaskId
     name: str | None
     type: WorkloadType
     provider_id: str
@@ -128,7 +128,7 @@ class HostUsageHistory(Value):
     Each metric has one value for each time, with null for a gap. Memory and disk are the bytes in use.
     """
 
-    step_s: int
+    step_s: int = Field(examples=[15])
     times: list[int]
     cpu_percent: list[float | None]
     memory_bytes: list[float | None]

@@ -10,6 +10,8 @@ from datetime import datetime
 from itertools import takewhile
 from typing import Any, Literal, get_args
 
+from pydantic import Field
+
 from iarnet.models.base import Timestamp, Value
 
 LogLevel = Literal["debug", "info", "warning", "error"]
@@ -33,7 +35,7 @@ class NodeLogEntry(Value):
     time: Timestamp
     level: LogLevel
     logger: str
-    message: str
+    message: str = Field(examples=["ready"])
     fields: dict[str, str]
 
 

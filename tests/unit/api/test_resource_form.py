@@ -132,4 +132,4 @@ async def test_workloads_count_running_instances(client: httpx.AsyncClient) -> N
         "web": (1, 1),
         "db": (0, 1),
     }
-    assert (await client.get("/api/v1/workloads?provider=other")).json() == {"workloads": []}
+    assert (await client.get("/api/v1/workloads?provider=other")).json() == {"workloads": [], "tasks": []}
