@@ -116,7 +116,8 @@ def test_task_behind_nat_runs_once_although_both_nodes_are_killed(nodes: Nodes, 
 
 def test_files_and_the_disk_limit_reach_a_peer_within_its_limits(nodes: Nodes) -> None:
     submitter, content = nodes.node1, bytes(range(256)) * 3000
-    data = {"name": "data", "upload": upload(submitter, content).json()["id"]}
+    with submitter.host.enter():
+        data = {"name": "data", "upload": upload(submitter, content).json()["id"]}
     there = {"placement": describe_waiting_task(on="node3")["placement"]}
     ids = submit(
         submitter,
