@@ -47,7 +47,8 @@ from iarnet.tasks.log_collector import TaskLogCollector
 
 T = TypeVar("T")
 
-_TICK_S = 0.5
+_MIN_TICK_S, _MAX_TICK_S = 0.5, 3.0
+_TICK_PER_ATTEMPT_S = 0.05
 _REATTACH_DELAY_S = 0.05
 _INSPECTION_INTERVAL_S = 10.0
 # A peer is not trusted to let a task end: it could keep failing calls, or keep its log open.
@@ -193,7 +194,7 @@ class TaskRunner:
         """Await `work`, or raise `Cancelled` once the task is to stop."""
         future = asyncio.ensure_future(work)
         try:
-            while not (await asyncio.wait([future], timeout=_TICK_S))[0]:
+            while not (await asyncio.wait([future], timeout=self._get_tick_s()))[0]:
                 if (await self.store.tasks.get(task.id)).is_stop_requested:
                     raise Cancelled(lifecycle.STOPPED.message)
             return future.result()
@@ -264,7 +265,7 @@ class TaskRunner:
         # A slow measurement must not delay a timeout or a request to stop.
         disk = asyncio.create_task(watch_disk_usage(task, provider))
         try:
-            while not (await asyncio.wait([disk], timeout=_TICK_S))[0]:
+            while not (await asyncio.wait([disk], timeout=self._get_tick_s()))[0]:
                 task = await self.store.tasks.get(task.id)
                 if task.message:  # of an outage that is over
                     await self.store.tasks.update(task.id, lambda current: current.model_copy(update={"message": ""}))
@@ -274,6 +275,10 @@ class TaskRunner:
         finally:
             disk.cancel()
             await asyncio.gather(disk, return_exceptions=True)
+
+    def _get_tick_s(self) -> float:
+        """Return the pause between two reads of a task, which grows so that many attempts do not load the store."""
+        return min(max(_MIN_TICK_S, _TICK_PER_ATTEMPT_S * len(self._locks)), _MAX_TICK_S)
 
     def _check_deadline(self, task: Task) -> _Verdict | None:
         if task.is_stop_requested:
