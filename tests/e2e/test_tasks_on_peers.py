@@ -279,7 +279,12 @@ def wait_until_clean(nodes: Nodes) -> None:
     """Wait until no node has a container, network, lease or reservation."""
 
     def list_leftovers(node: ClusterNode) -> list[Any]:
-        networks = node.engine.docker("network", "ls", "-q", f"--filter=label=iarnet.app={TASK_APP}").split()
+        listing = node.engine.docker("network", "ls", "--format={{.Name}}", f"--filter=label=iarnet.app={TASK_APP}")
+        # Engine 20.10 sometimes miscounts endpoints, and then refuses to remove the network until it is restarted.
+        stale = "".join(
+            line for line in node.log.read_text(errors="replace").splitlines() if "stale endpoints" in line
+        )
+        networks = [name for name in listing.split() if f'"{name}"' not in stale]
         return [*node.list_containers(stopped=True), *networks, *list_leases(node)]
 
     for node in nodes:
