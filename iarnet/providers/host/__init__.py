@@ -1,1 +1,1 @@
-"""What the providers that run programs directly on the node's machine have in common."""
+"""The shared base of the providers that run programs directly on the node's machine."""
