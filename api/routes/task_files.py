@@ -91,7 +91,7 @@ async def upload_task_input(
     dependencies=[require("task.read", "task")],
 )
 async def list_task_files(task_id: TaskId, tasks: TasksDep) -> TaskFileList:
-    """Return what the last attempt of a finished task left in its output directory."""
+    """Return the files that the last attempt of a finished task left in its output directory."""
     outputs = await tasks.files.get_outputs(await tasks.store.tasks.get(task_id))
     return TaskFileList(files=list(outputs.files))
 

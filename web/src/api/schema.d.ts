@@ -2595,7 +2595,7 @@ export interface paths {
         };
         /**
          * List a task's output files
-         * @description Return what the last attempt of a finished task left in its output directory.
+         * @description Return the files that the last attempt of a finished task left in its output directory.
          */
         get: operations["listTaskFiles"];
         put?: never;
