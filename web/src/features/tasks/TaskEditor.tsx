@@ -219,7 +219,7 @@ function Section({ title, children }: { title: string; children: ReactNode }) {
   return (
     <Card>
       <CardHeader title={title} />
-      <CardBody className="flex flex-col gap-4">{children}</CardBody>
+      <CardBody className="flex flex-col gap-4 [&_code]:inline-block">{children}</CardBody>
     </Card>
   );
 }

@@ -16,6 +16,7 @@ export function TaskLog({ task }: { task: Task }) {
   const sources = useMemo(() => Array.from({ length: count }, (_, index) => `#${index + 1}`), [count]);
   const chosen = sources.includes(`#${attempt}`) ? attempt : "";
   const filter = useMemo(() => (chosen ? (line: LogLine) => line.component === `#${chosen}` : undefined), [chosen]);
+  const isLoading = log.state === "connecting" || (log.state === "live" && !!task.finished_at);
   const silence = log.state === "ended" ? "log.none" : count ? "log.waiting" : "log.notStarted";
   return (
     <>
@@ -31,9 +32,7 @@ export function TaskLog({ task }: { task: Task }) {
         onSearchChange={setSearch}
         maxRows={20}
         status={log.truncated && t("log.truncated")}
-        empty={
-          log.state === "connecting" ? <Spinner className="m-8" /> : <EmptyState title={t(silence)} className="py-7" />
-        }
+        empty={isLoading ? <Spinner className="m-8" /> : <EmptyState title={t(silence)} className="py-7" />}
         controls={
           <>
             {count > 1 && (
