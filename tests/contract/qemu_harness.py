@@ -133,7 +133,7 @@ async def qemu_harness(**changes: Any) -> AsyncIterator[QemuHarness]:
         options = QemuOptions(
             installation=_inspect_installation("qemu-system-x86_64", "tcg"),
             images=DiskImages(find_guest().parent, Path(root, "cache"), SourceDownloader(GitSourceStore)),
-            ports=PortPool("127.0.0.1", range(19_000, 20_000)),
+            ports=PortPool("0.0.0.0", range(19_000, 20_000)),
             cgroups=find_cgroups(),
             boot_timeout_s=BOOT_TIMEOUT_S,
         )
