@@ -140,12 +140,6 @@ def test_application_life_cycle_on_remote_engine(
 
     engineless.ok("delete", "afar", "--yes")
     assert list_engine_objects(docker_url, "afar") == []
-
-    (task,) = submit(engineless, describe_script("echo ready; sleep 1000", stop_grace_period_s=0))
-    wait_for_output(engineless, task, "ready")
-    held = parse_error(engineless.cli("--json", "providers", "rm", "box", "--yes"))
-    assert f"iarnet tasks stop {task}" in held["hint"]
-    engineless.ok("tasks", "stop", task)
     engineless.ok("providers", "rm", "box", "--yes")
     assert "box" not in list_providers(engineless)
     assert parse_error(engineless.cli("--json", "providers", "rm", "box", "--yes"))["code"] == "NotFound"
@@ -163,6 +157,18 @@ def test_a_node_without_an_engine_builds_on_a_provider(
     engineless.ok("delete", "built", "--yes")
     assert list_engine_objects(docker_url, "built") == []
     engineless.ok("providers", "rm", "builder", "--yes")
+
+
+@pytest.mark.slow
+def test_provider_that_runs_a_task_is_not_removed(engineless: NodeProcess, box: TlsEngine) -> None:
+    assert box.add(engineless, "box").code == 0
+    until(lambda: list_providers(engineless)["box"]["status"] == "active", "the provider is active")
+    (task,) = submit(engineless, describe_script("echo ready; sleep 1000", stop_grace_period_s=0))
+    wait_for_output(engineless, task, "ready")
+    held = parse_error(engineless.cli("--json", "providers", "rm", "box", "--yes"))
+    assert f"iarnet tasks stop {task}" in held["hint"]
+    engineless.ok("tasks", "stop", task)
+    engineless.ok("providers", "rm", "box", "--yes")
 
 
 @pytest.mark.slow
