@@ -7227,7 +7227,10 @@ export interface components {
          *     Each metric has one value for each time, with null for a gap. Memory and disk are the bytes in use.
          */
         HostUsageHistory: {
-            /** Step S */
+            /**
+             * Step S
+             * @example 15
+             */
             step_s: number;
             /** Times */
             times: number[];
@@ -8117,7 +8120,10 @@ export interface components {
             level: "debug" | "info" | "warning" | "error";
             /** Logger */
             logger: string;
-            /** Message */
+            /**
+             * Message
+             * @example ready
+             */
             message: string;
             /** Fields */
             fields: {
@@ -10970,7 +10976,10 @@ export interface components {
          * @description The current usage of a running task, and the `resources` that it has reserved.
          */
         TaskUsage: {
-            /** Id */
+            /**
+             * Id
+             * @example 3f9a1c07be52
+             */
             id: string;
             /** Name */
             name: string | null;
