@@ -3,7 +3,7 @@
 import re
 import shlex
 import tarfile
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from urllib.parse import urlsplit
 
@@ -21,6 +21,13 @@ MARKUP = "<img src=x onerror=alert(1)>"
 TASK_URL = re.compile(r"/ui/tasks/[0-9a-f]{12}$")
 WAIT_MS = 180_000
 ENDLESS = "trap 'exit 0' TERM; sleep 900 & wait"
+
+
+@pytest.fixture
+def single_slot_node(tmp_path: Path, docker_url: str) -> Iterator[NodeProcess]:
+    """Start a node that runs one task at a time. Request it before `open_page`, so that it outlives the pages."""
+    with run_node(tmp_path / "node", docker_url, IARNET_TASKS__MAX_CONCURRENT="1") as node:
+        yield node
 
 
 def find_row(page: Page, task_id: str) -> Locator:
@@ -228,74 +235,74 @@ def test_files_are_uploaded_downloaded_and_passed_on(
 
 @pytest.mark.slow
 def test_queue_list_and_overview_follow_the_tasks(
-    open_page: OpenPage, tmp_path: Path, docker_url: str, take_screenshots: Callable[..., None]
+    single_slot_node: NodeProcess, open_page: OpenPage, take_screenshots: Callable[..., None]
 ) -> None:
-    with run_node(tmp_path / "node", docker_url, IARNET_TASKS__MAX_CONCURRENT="1") as node:
-        page = open_page("/ui/tasks", node=node)
-        expect(page.get_by_text("No tasks yet")).to_be_visible()
-        assert_accessible(page)
-        [holder] = submit(node, describe_script(ENDLESS, name="holder", timeout_s=0))
-        expect(find_row(page, holder)).to_contain_text("Running", timeout=WAIT_MS)
-        *array, urgent, dependent = submit(
-            node,
-            describe_script("true", name="batch", count=50),
-            describe_script("true", name="urgent", priority=5),
-            describe_script("true", name="dependent", depends_on=[holder]),
-        )
-        expect(page.get_by_role("group", name="Waiting")).to_contain_text("52")
+    node = single_slot_node
+    page = open_page("/ui/tasks", node=node)
+    expect(page.get_by_text("No tasks yet")).to_be_visible()
+    assert_accessible(page)
+    [holder] = submit(node, describe_script(ENDLESS, name="holder", timeout_s=0))
+    expect(find_row(page, holder)).to_contain_text("Running", timeout=WAIT_MS)
+    *array, urgent, dependent = submit(
+        node,
+        describe_script("true", name="batch", count=50),
+        describe_script("true", name="urgent", priority=5),
+        describe_script("true", name="dependent", depends_on=[holder]),
+    )
+    expect(page.get_by_role("group", name="Waiting")).to_contain_text("52")
 
-        page.get_by_role("link", name="Queue", exact=True).click()
-        waiting = page.get_by_role("table", name="Waiting tasks").get_by_role("link")
-        expect(waiting.first).to_have_text("urgent")
-        expect(waiting.nth(1)).to_have_text("batch[0]")
-        expect(find_row(page, urgent)).to_contain_text("tasks.max_concurrent")
-        expect(page.get_by_role("group", name="Slots in use")).to_contain_text("1 / 1")
-        page.get_by_role("button", name="Show more").click()
-        expect(find_row(page, dependent)).to_contain_text("Waiting for its dependency")
-        assert_accessible(page)
-        take_screenshots("task-queue", "/ui/tasks/queue", wait_for("table"), node)
+    page.get_by_role("link", name="Queue", exact=True).click()
+    waiting = page.get_by_role("table", name="Waiting tasks").get_by_role("link")
+    expect(waiting.first).to_have_text("urgent")
+    expect(waiting.nth(1)).to_have_text("batch[0]")
+    expect(find_row(page, urgent)).to_contain_text("tasks.max_concurrent")
+    expect(page.get_by_role("group", name="Slots in use")).to_contain_text("1 / 1")
+    page.get_by_role("button", name="Show more").click()
+    expect(find_row(page, dependent)).to_contain_text("Waiting for its dependency")
+    assert_accessible(page)
+    take_screenshots("task-queue", "/ui/tasks/queue", wait_for("table"), node)
 
-        page.get_by_role("link", name="All tasks").click()
-        page.get_by_role("button", name="Older").click()
-        expect(page.get_by_role("table").get_by_role("link")).to_have_text(["batch[1]", "batch[0]", "holder"])
-        page.get_by_role("searchbox").fill("Batch")
-        expect(page.locator("tr[data-task]")).to_have_count(50)
-        expect(find_row(page, urgent)).to_have_count(0)
-        page.get_by_label("Select all on this page").check()
-        bulk = page.get_by_role("region", name="Bulk actions")
-        expect(bulk.get_by_role("button", name="Delete")).to_be_disabled()
-        bulk.get_by_role("button", name="Stop").click()
-        assert read_command(page.get_by_role("dialog")) == ["tasks", "stop", *reversed(array)]
-        confirm(page, "Stop 50 tasks?", "Stop")
-        expect(find_row(page, array[0])).to_contain_text("Stopped")
-        page.get_by_role("searchbox").clear()
-        expect(find_row(page, urgent)).to_contain_text("Queued")
-        take_screenshots("tasks", "/ui/tasks", wait_for("table"), node)
-        page.get_by_label("Select all on this page").check()
-        bulk.get_by_role("button", name="Delete").click()
-        expect(page.get_by_role("dialog")).to_contain_text("2 selected tasks have not finished")
-        confirm(page, "Delete 48 tasks?", "Delete")
-        expect(page.locator("tr[data-task]")).to_have_count(5)
-        assert_accessible(page)
+    page.get_by_role("link", name="All tasks").click()
+    page.get_by_role("button", name="Older").click()
+    expect(page.get_by_role("table").get_by_role("link")).to_have_text(["batch[1]", "batch[0]", "holder"])
+    page.get_by_role("searchbox").fill("Batch")
+    expect(page.locator("tr[data-task]")).to_have_count(50)
+    expect(find_row(page, urgent)).to_have_count(0)
+    page.get_by_label("Select all on this page").check()
+    bulk = page.get_by_role("region", name="Bulk actions")
+    expect(bulk.get_by_role("button", name="Delete")).to_be_disabled()
+    bulk.get_by_role("button", name="Stop").click()
+    assert read_command(page.get_by_role("dialog")) == ["tasks", "stop", *reversed(array)]
+    confirm(page, "Stop 50 tasks?", "Stop")
+    expect(find_row(page, array[0])).to_contain_text("Stopped")
+    page.get_by_role("searchbox").clear()
+    expect(find_row(page, urgent)).to_contain_text("Queued")
+    take_screenshots("tasks", "/ui/tasks", wait_for("table"), node)
+    page.get_by_label("Select all on this page").check()
+    bulk.get_by_role("button", name="Delete").click()
+    expect(page.get_by_role("dialog")).to_contain_text("2 selected tasks have not finished")
+    confirm(page, "Delete 48 tasks?", "Delete")
+    expect(page.locator("tr[data-task]")).to_have_count(5)
+    assert_accessible(page)
 
-        page.keyboard.press("Control+k")
-        page.get_by_role("dialog").get_by_role("combobox").fill("holder")
-        page.get_by_role("option", name="holder").click()
-        page.get_by_role("button", name="Stop").click()
-        confirm(page, "Stop holder?", "Stop")
-        expect_state(page, "stopped")
+    page.keyboard.press("Control+k")
+    page.get_by_role("dialog").get_by_role("combobox").fill("holder")
+    page.get_by_role("option", name="holder").click()
+    page.get_by_role("button", name="Stop").click()
+    confirm(page, "Stop holder?", "Stop")
+    expect_state(page, "stopped")
 
-        page.get_by_role("link", name="Overview", exact=True).click()
-        expect(find_row(page, dependent)).to_contain_text("Skipped")
-        page.get_by_role("region", name="Recent tasks").get_by_role("link", name="Succeeded 1").click(timeout=WAIT_MS)
-        expect(page.get_by_role("table").get_by_role("link")).to_have_text(["urgent"])
+    page.get_by_role("link", name="Overview", exact=True).click()
+    expect(find_row(page, dependent)).to_contain_text("Skipped")
+    page.get_by_role("region", name="Recent tasks").get_by_role("link", name="Succeeded 1").click(timeout=WAIT_MS)
+    expect(page.get_by_role("table").get_by_role("link")).to_have_text(["urgent"])
 
-        phone = open_page("/ui/tasks", node=node, language="zh", theme="dark", width=PHONE)
-        for path, text in (("", "5 个任务"), ("/new", "工作负载"), (f"/{dependent}", "任务配置")):
-            phone.goto(f"/ui/tasks{path}")
-            expect(phone.get_by_text(text, exact=True)).to_be_visible()
-            assert phone.evaluate("document.documentElement.scrollWidth") == PHONE
-            assert_accessible(phone)
+    phone = open_page("/ui/tasks", node=node, language="zh", theme="dark", width=PHONE)
+    for path, text in (("", "5 个任务"), ("/new", "工作负载"), (f"/{dependent}", "任务配置")):
+        phone.goto(f"/ui/tasks{path}")
+        expect(phone.get_by_text(text, exact=True)).to_be_visible()
+        assert phone.evaluate("document.documentElement.scrollWidth") == PHONE
+        assert_accessible(phone)
 
 
 @pytest.mark.slow
