@@ -55,7 +55,7 @@ async def list_app_usage(context: ContextDep) -> AppUsageList:
 async def list_task_usage(context: ContextDep) -> TaskUsageList:
     """Return the reservation and the current usage of every running task."""
     store, now = context.store, context.clock()
-    tasks = await store.tasks.list_tasks(("running",))
+    tasks = await store.tasks.list_tasks(["running"])
     return TaskUsageList(tasks=build_task_usage(tasks, await load_current_usage(store, now), now))
 
 

@@ -8,6 +8,8 @@ from dataclasses import dataclass
 from datetime import datetime, timedelta
 from typing import IO
 
+from iarnet.archives import file_archive
+from iarnet.archives.file_archive import ArchivedFile
 from iarnet.errors import Conflict, InvalidInput, NotFound, ProviderError
 from iarnet.models.task import Task, TaskOutputs
 from iarnet.models.task_files import (
@@ -21,8 +23,6 @@ from iarnet.models.task_files import (
     is_safe_path,
 )
 from iarnet.providers.base import TaskFiles
-from iarnet.runtime import file_archive
-from iarnet.runtime.file_archive import ArchivedFile
 from iarnet.store.base import Clock, Store
 from iarnet.tasks.base import TaskPolicy
 

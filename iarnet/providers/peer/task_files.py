@@ -9,6 +9,7 @@ from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable
 from contextlib import aclosing, asynccontextmanager
 from typing import IO
 
+from iarnet.archives import file_archive
 from iarnet.errors import InvalidInput, PayloadTooLarge, ProviderUnavailable
 from iarnet.models.instance import Instance
 from iarnet.network.base import CALL_TIMEOUT_S, MAX_MESSAGE_BYTES, PeerStream
@@ -17,7 +18,6 @@ from iarnet.providers.peer.base import ProviderScope
 from iarnet.providers.peer.codec import encode_result
 from iarnet.providers.peer.connection import PeerConnection
 from iarnet.providers.peer.methods import DEPLOY_WITH_FILES, EXPORT_OUTPUTS, DeployArguments, InstanceArguments
-from iarnet.runtime import file_archive
 
 _TRANSFER_TIMEOUT_S = 1800.0
 

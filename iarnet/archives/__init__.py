@@ -1,0 +1,1 @@
+"""Archive formats that the node, its peers and the command line exchange."""
