@@ -263,7 +263,7 @@ def test_queue_list_and_overview_follow_the_tasks(
     take_screenshots("task-queue", "/ui/tasks/queue", wait_for("table"), node)
 
     page.get_by_role("link", name="All tasks").click()
-    page.get_by_role("button", name="Older").click()
+    page.get_by_role("button", name="Older", exact=True).click()
     expect(page.get_by_role("table").get_by_role("link")).to_have_text(["batch[1]", "batch[0]", "holder"])
     page.get_by_role("searchbox").fill("Batch")
     expect(page.locator("tr[data-task]")).to_have_count(50)
