@@ -20,7 +20,10 @@ CloudInitOption = Annotated[
 PublishOption = Annotated[
     list[str] | None,
     typer.Option(
-        "--publish", "-p", metavar="[[IP:]HOST_PORT:]PORT", help="Publish a virtual machine's TCP port. Repeatable."
+        "--publish",
+        "-p",
+        metavar="PORTS",
+        help="Publish a virtual machine's TCP port: PORT, HOST_PORT:PORT or IP:HOST_PORT:PORT. Repeatable.",
     ),
 ]
 BootTimeoutOption = Annotated[

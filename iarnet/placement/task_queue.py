@@ -87,7 +87,7 @@ def plan_dispatch(
     decisions: list[QueueDecision] = []
     for task in order_queue(queued):
         if slots <= 0:
-            reason = f"Waiting for a slot: the node runs at most {max_concurrent} tasks (tasks.max_concurrent)."
+            reason = f"Waiting for a slot: tasks.max_concurrent is {max_concurrent}, and all slots are in use."
             decisions.append(QueueDecision(task.id, reason=reason))
             continue
         demand = build_task_demand(task.spec)
