@@ -325,6 +325,7 @@ async def test_holder_keeps_an_input_after_it_expires(installation: Installation
     assert await claim_input(claim.model_copy(update={"holder": "second"})) == ""
 
 
-def test_only_watches_can_be_reset() -> None:
+def test_only_watches_and_tasks_can_be_reset() -> None:
+    """`RunTask` acts only on the stored task, and a reset of it submits none."""
     names = {each.__name__ for each in WORKFLOWS}
-    assert names - {*WATCH_WORKFLOW_TYPES} == SINGLE_RUN_WORKFLOWS
+    assert names - {*WATCH_WORKFLOW_TYPES, "RunTask"} == SINGLE_RUN_WORKFLOWS

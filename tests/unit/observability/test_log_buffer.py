@@ -30,7 +30,10 @@ def attached(tmp_path):
     structlog.reset_defaults()
 
 
-def test_own_and_library_entries_arrive_once_and_redacted(attached):
+def test_own_and_library_entries_arrive_once_and_redacted(attached, caplog):
+    # Pytest would put the surrogate into its report, which a parallel worker cannot send.
+    root = logging.getLogger()
+    root.handlers[:] = [handler for handler in root.handlers if not isinstance(handler, type(caplog.handler))]
     structlog.get_logger("iarnet.test").info("login hunter2", url="/docs?token=abc", nested={"a": ["api-token"]})
     try:
         raise ValueError("hunter2")
