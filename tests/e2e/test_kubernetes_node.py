@@ -32,7 +32,10 @@ def test_deploys_and_deletes_an_application(kube: KubernetesCluster, tmp_path: P
         assert HTTP.get(node.address(app)).text == "ok\n"
         assert count_objects(kube, node, app, "deployments,pods") == {("Deployment", "web"): 1, ("Pod", "web"): 1}
         node.ok("delete", app, "--yes", "--delete-data")
-        assert not count_objects(kube, node, app, "deployments,pods,services")
+        assert not count_objects(kube, node, app, "deployments,services")
+        # A deletion waits until the pods have ended. The kubelet deletes their objects a moment later.
+        assert {pod["status"]["phase"] for pod in list_objects(kube, node, app, "pods")} <= {"Succeeded", "Failed"}
+        until(lambda: not count_objects(kube, node, app, "pods"), "the kubelet deletes the pod")
 
 
 @pytest.mark.slow
