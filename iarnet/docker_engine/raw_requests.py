@@ -1,6 +1,6 @@
 """Engine API requests that the SDK has no method for, or whose SDK method hides the response."""
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any, Generic, TypeVar
 
@@ -36,13 +36,17 @@ def open_engine_stream(
     parse: Callable[[requests.Response], Iterator[T]],
     *,
     strict: bool = False,
+    headers: Mapping[str, Any] | None = None,
     **options: Any,
 ) -> BlockingStream[T]:
     """Send a request and return its streaming response as the items that `parse` yields.
 
     A lost connection ends the stream silently, as in the SDK. With `strict` it raises instead.
     """
-    response = send_engine_request(client, method, path, stream=True, **options)
+    # Closing a stream closes its socket, from another thread. The connection must never return to the pool, where
+    # the next request could take it before that happens.
+    headers = {**(headers or {}), "Connection": "close"}
+    response = send_engine_request(client, method, path, stream=True, headers=headers, **options)
     items = parse(response)
     cancellable = CancellableStream(items, response)
     return _StrictStream(items, cancellable) if strict else cancellable
