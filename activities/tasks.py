@@ -10,7 +10,7 @@ from temporalio.service import RPCError, RPCStatusCode
 from activities.options import SHARED_TASK_QUEUE
 from iarnet.errors import NotFound, ProviderUnavailable, Unauthorized
 from iarnet.models.access import ACTOR_MEMO_KEY
-from iarnet.models.task import RunTaskRequest, SubmitTaskInput, Task, TaskNotice, TaskResult
+from iarnet.models.task import RunTaskRequest, SubmitTaskInput, Task, TaskKind, TaskNotice, TaskResult
 from iarnet.tasks.runner import TaskRunner
 from iarnet.tasks.service import TaskService
 
@@ -20,6 +20,8 @@ _RPC_TIMEOUT = timedelta(seconds=30)
 # Longer than that of other workflows. An array starts dozens at once, and on a busy machine, workflow tasks that time
 # out are repeated faster than they complete. In return, a crash can delay a task's next step by this long.
 _WORKFLOW_TASK_TIMEOUT = timedelta(seconds=30)
+# Each takes a request with the row's `id`, and the signal `changed`.
+_WORKFLOW_TYPES: dict[TaskKind, str] = {"task": "RunTask", "claim": "GpuClaim"}
 
 
 class TemporalTaskWorkflows:
@@ -32,13 +34,13 @@ class TemporalTaskWorkflows:
         """Signal the workflow with a signal-with-start."""
         try:
             await self._client.start_workflow(
-                "RunTask",
+                _WORKFLOW_TYPES[task.kind],
                 RunTaskRequest(id=task.id),
                 id=task.workflow_id,
                 task_queue=SHARED_TASK_QUEUE,
                 start_signal="changed",
                 start_signal_args=[notice],
-                static_summary=f"run the {task.spec.type} task {task.spec.name or task.id}",
+                static_summary=f"run the {task.spec.type} {task.kind} {task.spec.name or task.id}",
                 task_timeout=_WORKFLOW_TASK_TIMEOUT,
                 memo={ACTOR_MEMO_KEY: task.actor},
                 rpc_timeout=_RPC_TIMEOUT,
@@ -56,7 +58,8 @@ class TemporalTaskWorkflows:
 
     async def list_open(self) -> set[str]:
         """Query Temporal's visibility store."""
-        query = 'ExecutionStatus = "Running" AND WorkflowType = "RunTask"'
+        types = ", ".join(f'"{name}"' for name in _WORKFLOW_TYPES.values())
+        query = f'ExecutionStatus = "Running" AND WorkflowType IN ({types})'
         try:
             return {run.id async for run in self._client.list_workflows(query, rpc_timeout=_RPC_TIMEOUT)}
         except RPCError as error:

@@ -96,7 +96,7 @@ async def list_tasks(
     search: Annotated[PlainText, Query(max_length=64, description="Only tasks whose ID or name contains this.")] = "",
 ) -> TaskPage:
     """Return tasks, newest first."""
-    found = await context.store.tasks.list_tasks(state, limit + 1, before, search.strip().lower())
+    found = await context.store.tasks.list_tasks(state, limit + 1, before, search.strip().lower(), kind="task")
     counts = {str(name): count for name, count in (await context.store.tasks.count_states()).items()}
     return TaskPage(tasks=found[:limit], counts=counts, next=found[limit - 1].id if len(found) > limit else None)
 
@@ -111,7 +111,8 @@ async def list_tasks(
 async def get_task_queue(context: ContextDep, tasks: TasksDep) -> TaskQueue:
     """Return the tasks that wait. The `message` of each says why."""
     store = context.store.tasks
-    queued, blocked = (await store.list_tasks(["queued"]))[::-1], (await store.list_tasks(["blocked"]))[::-1]
+    queued = (await store.list_tasks(["queued"], kind="task"))[::-1]
+    blocked = (await store.list_tasks(["blocked"], kind="task"))[::-1]
     counts = await store.count_states()
     return TaskQueue(
         tasks=[*order_queue(queued), *blocked],

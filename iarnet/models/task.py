@@ -21,6 +21,8 @@ MAX_LOG_PAGE_LINES = 10_000
 
 TaskId = Annotated[str, StringConstraints(pattern=r"^[a-z0-9]{1,32}$"), Field(examples=["3f9a1c07be52"])]
 IdempotencyKey = Annotated[str, StringConstraints(pattern=r"^[!-~]{1,200}$")]
+TaskKind = Literal["task", "claim", "allocation"]
+"""A `task` runs to completion, a `claim` is a container that is kept running, and an `allocation` has no instance."""
 TaskOutcome = Literal["succeeded", "failed", "timed_out", "stopped", "lost"]
 TaskState = Literal["blocked", "queued", "starting", "running", "skipped"] | TaskOutcome
 """`blocked` waits for dependencies, and `queued` for capacity. `skipped` means that a dependency did not succeed."""
@@ -28,6 +30,7 @@ TaskState = Literal["blocked", "queued", "starting", "running", "skipped"] | Tas
 WAITING_STATES: tuple[TaskState, ...] = ("blocked", "queued")
 ACTIVE_STATES: tuple[TaskState, ...] = ("starting", "running")
 TASK_STATES: tuple[TaskState, ...] = (*WAITING_STATES, *ACTIVE_STATES, *get_args(TaskOutcome), "skipped")
+WORKFLOW_ID_PREFIXES: dict[TaskKind, str] = {"task": "task", "claim": "gpu-claim", "allocation": "allocation"}
 
 _Argument = Annotated[str, StringConstraints(pattern=r"^[^\x00]*$", max_length=64 * 1024)]
 _Reference = Annotated[str, StringConstraints(pattern=r"^[^\x00-\x1f]*$", max_length=512)]
@@ -186,9 +189,10 @@ class TaskAttempt(Value):
 
 
 class Task(Value):
-    """A submitted task.
+    """A row of the queue.
 
     Attributes:
+        kind: Only the kind `task` is subject to `tasks.max_concurrent` and `tasks.timeout`.
         spec: As submitted, with the node's defaults filled in, and without `depends_on`.
         dependencies: The IDs of the tasks that must succeed first.
         inputs: The stored files that `spec.inputs` stands for.
@@ -200,6 +204,7 @@ class Task(Value):
     """
 
     id: TaskId
+    kind: TaskKind = "task"
     spec: TaskSpec
     dependencies: tuple[str, ...] = ()
     inputs: tuple[ResolvedInput, ...] = ()
@@ -217,8 +222,13 @@ class Task(Value):
 
     @property
     def workflow_id(self) -> str:
-        """The ID of its `RunTask` workflow."""
-        return f"task.{self.id}"
+        """The ID of its workflow."""
+        return f"{WORKFLOW_ID_PREFIXES[self.kind]}.{self.id}"
+
+    @property
+    def needs_slot(self) -> bool:
+        """Whether it counts toward `tasks.max_concurrent`."""
+        return self.kind == "task"
 
     @property
     def is_finished(self) -> bool:

@@ -82,11 +82,11 @@ def plan_dispatch(
     # A peer counts with its last reported share here: this node cannot drain what others hold.
     pools = group_by_ledger(usable)
     drained = {s.info.id: _without_tasks(s, pools[s.info.id], active, borrowed or {}) for s in usable}
-    slots, held = max_concurrent - len(active), set[str]()
+    slots, held = max_concurrent - sum(task.needs_slot for task in active), set[str]()
     reasons: dict[str, str] = {}
     decisions: list[QueueDecision] = []
     for task in order_queue(queued):
-        if slots <= 0:
+        if task.needs_slot and slots <= 0:
             reason = f"Waiting for a slot: tasks.max_concurrent is {max_concurrent}, and all slots are in use."
             decisions.append(QueueDecision(task.id, reason=reason))
             continue
@@ -99,7 +99,7 @@ def plan_dispatch(
         refused = {r.provider_id: r.reason for r in refusals if r.resources.minus(demand.resources) == Resources()}
         if chosen := next((id for id in ranking.eligible if id not in held and id not in refused), ""):
             states |= {id: add_reservation(states[id], [demand.resources]) for id in pools[chosen]}
-            slots -= 1
+            slots -= task.needs_slot
             decisions.append(QueueDecision(task.id, chosen))
             continue
         fitting = (id for id, state in drained.items() if not find_provider_rejection([demand], state))

@@ -28,7 +28,7 @@ from iarnet.models.provider import ProviderRegistration, ProviderState
 from iarnet.models.resources import Resources
 from iarnet.models.sharing import PeerLease, Scope
 from iarnet.models.source import GitSource, SourceSnapshot
-from iarnet.models.task import Task, TaskLogLine, TaskState
+from iarnet.models.task import Task, TaskKind, TaskLogLine, TaskState
 from iarnet.models.task_files import FileSet
 from iarnet.models.task_template import TaskTemplate
 from iarnet.models.traffic import Endpoint, EndpointState, Route, Service
@@ -749,15 +749,17 @@ class TaskRepository(Protocol):
         limit: int | None = None,
         before: str | None = None,
         search: str = "",
+        *,
+        kind: TaskKind | None = None,
     ) -> list[Task]:
         """Return the tasks in any of `states` whose ID or name contains `search`, newest first.
 
-        Raises `NotFound` unless the task `before` exists.
+        Without `kind`, claims and allocations are included. Raises `NotFound` unless the task `before` exists.
         """
         ...
 
-    async def count_states(self) -> dict[TaskState, int]:
-        """Return the number of tasks in each state that has any."""
+    async def count_states(self, kind: TaskKind = "task") -> dict[TaskState, int]:
+        """Return the number of rows of one kind in each state that has any."""
         ...
 
     async def assign(self, task_id: str, provider: ProviderState, max_active: int) -> bool:

@@ -441,6 +441,7 @@ tasks = Table(
     Column("notice", Integer, nullable=False, index=True),
     Column("finished_at", UtcDateTime),
     Column("task", JsonDocument(Task), nullable=False),
+    Column("kind", Text, nullable=False, server_default="task"),
     sqlite_autoincrement=True,
 )
 

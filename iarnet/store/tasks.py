@@ -8,7 +8,7 @@ from sqlalchemy import Connection, Text, bindparam, case, delete, func, select, 
 
 from iarnet.errors import AlreadyExists, Conflict, NotFound
 from iarnet.models.provider import ProviderState
-from iarnet.models.task import ACTIVE_STATES, Task, TaskState
+from iarnet.models.task import ACTIVE_STATES, Task, TaskKind, TaskState
 from iarnet.placement.capacity import allocatable_resources, enforced_resources
 from iarnet.planning.task_lifecycle import begin_attempt, build_task_lease, skip_task
 from iarnet.store.base import Clock
@@ -26,7 +26,7 @@ _BY_ID = _task.id == bindparam("task_id")
 _TASKS = select(_task.task)
 _NUMBERS = select(_task.number)
 _COUNTS = select(_task.state, func.count()).group_by(_task.state)
-_ACTIVE_COUNT = select(func.count()).where(_task.state.in_(ACTIVE_STATES))
+_ACTIVE_COUNT = select(func.count()).where(_task.state.in_(ACTIVE_STATES), _task.kind == "task")
 _SAVE = update(tasks).where(_BY_ID).values(notice=_task.notice + bindparam("notices"))
 _NOTICES = (
     select(_task.task, _task.notice)
@@ -59,11 +59,15 @@ class SqlTaskRepository:
         limit: int | None = None,
         before: str | None = None,
         search: str = "",
+        *,
+        kind: TaskKind | None = None,
     ) -> list[Task]:
         """Read tasks in the reverse order of their submission."""
 
         def work(connection: Connection) -> list[Task]:
             query = _TASKS.order_by(_task.number.desc())
+            if kind:
+                query = query.where(_task.kind == kind)
             if states:
                 query = query.where(_task.state.in_(states))
             if before is not None:
@@ -80,9 +84,10 @@ class SqlTaskRepository:
 
         return await self._database.read(work)
 
-    async def count_states(self) -> dict[TaskState, int]:
-        """Count the tasks by state."""
-        return await self._database.read(lambda connection: {row[0]: row[1] for row in connection.execute(_COUNTS)})
+    async def count_states(self, kind: TaskKind = "task") -> dict[TaskState, int]:
+        """Count the rows of one kind by state."""
+        query = _COUNTS.where(_task.kind == kind)
+        return await self._database.read(lambda connection: {row[0]: row[1] for row in connection.execute(query)})
 
     async def assign(self, task_id: str, provider: ProviderState, max_active: int) -> bool:
         """Check the slots and the ledger, and write the attempt and its lease."""
@@ -91,7 +96,9 @@ class SqlTaskRepository:
 
         def work(connection: Connection) -> bool:
             task = _find(connection, task_id)
-            if not task or task.state != "queued" or connection.execute(_ACTIVE_COUNT).scalar_one() >= max_active:
+            if not task or task.state != "queued":
+                return False
+            if task.needs_slot and connection.execute(_ACTIVE_COUNT).scalar_one() >= max_active:
                 return False
             assigned = begin_attempt(task, id, now)
             lease = build_task_lease(assigned)
@@ -175,7 +182,8 @@ def _submit(connection: Connection, submitted: Sequence[Task], now: datetime) ->
     earlier = [_require(connection, id) for id in sorted({id for t in submitted for id in t.dependencies} - own)]
     blocked = {"state": "blocked", "message": _BLOCKED}
     stored = [task.model_copy(update=blocked) if task.dependencies else task for task in submitted]
-    connection.execute(tasks.insert(), [{"id": t.id, "state": t.state, "notice": 1, "task": t} for t in stored])
+    rows = [{"id": t.id, "kind": t.kind, "state": t.state, "notice": 1, "task": t} for t in stored]
+    connection.execute(tasks.insert(), rows)
     add_file_references(connection, stored)
     if edges := [{"task_id": task.id, "dependency_id": id} for task in stored for id in task.dependencies]:
         connection.execute(task_dependencies.insert(), edges)

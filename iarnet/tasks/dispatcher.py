@@ -113,7 +113,7 @@ class TaskDispatcher:
         unfinished = await self._store.tasks.list_tasks((*WAITING_STATES, *ACTIVE_STATES))
         for workflow_id in await self._workflows.list_open() - {task.workflow_id for task in unfinished}:
             try:
-                await self._store.tasks.get(workflow_id.removeprefix("task."))
+                await self._store.tasks.get(workflow_id.partition(".")[2])
             except NotFound:
                 await self._workflows.notify_existing(workflow_id, TaskNotice(node=self._policy.node))
 

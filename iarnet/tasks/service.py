@@ -56,7 +56,7 @@ class TaskService:
             AlreadyExists: The key was used for a different submission.
         """
         key = submission.idempotency_key or token_hex(16)
-        return await self._submit(submission.tasks, expand_submission(submission.tasks, key, actor, self.clock()))
+        return await self.enqueue(submission.tasks, expand_submission(submission.tasks, key, actor, self.clock()))
 
     async def submit_with_id(self, task_id: str, spec: TaskSpec, actor: str) -> Task:
         """Queue one task under a chosen ID. Idempotent; raises as `submit`."""
@@ -65,7 +65,21 @@ class TaskService:
         task = expand_submission([spec], task_id, actor, self.clock())[0].model_copy(update={"id": task_id})
         if task_id in task.dependencies:
             raise InvalidInput("The task depends on itself.", where="depends_on", hint="Remove that dependency.")
-        return (await self._submit([spec], [task]))[0]
+        return (await self.enqueue([spec], [task]))[0]
+
+    async def enqueue(self, specs: Sequence[TaskSpec], tasks: Sequence[Task]) -> list[Task]:
+        """Check the specs and queue the rows that were expanded from them, of any kind. Raises as `submit`."""
+        try:
+            await self.store.tasks.get(tasks[0].id)  # a repetition succeeds even if the providers have changed
+        except NotFound:
+            states = await self.store.providers.list_states()
+            for spec in specs:
+                await self._require_secrets(spec)
+                require_possible_fit(spec, states)
+            await self.files.check_inputs(tasks)
+        stored = await self.store.tasks.submit([self._apply_defaults(task) for task in tasks])
+        self.dispatcher.wake()
+        return stored
 
     async def stop(self, task_id: str) -> Task:
         """Request that a task stops, without waiting for it. A finished task is unchanged. Raises `NotFound`."""
@@ -121,21 +135,10 @@ class TaskService:
             except IarnetError as error:
                 log.warning("maintaining tasks failed", problem=error.message)
 
-    async def _submit(self, specs: Sequence[TaskSpec], tasks: Sequence[Task]) -> list[Task]:
-        try:
-            await self.store.tasks.get(tasks[0].id)  # a repetition succeeds even if the providers have changed
-        except NotFound:
-            states = await self.store.providers.list_states()
-            for spec in specs:
-                await self._require_secrets(spec)
-                require_possible_fit(spec, states)
-            await self.files.check_inputs(tasks)
-        stored = await self.store.tasks.submit([self._apply_defaults(task) for task in tasks])
-        self.dispatcher.wake()
-        return stored
-
     def _apply_defaults(self, task: Task) -> Task:
         defaults = {"timeout_s": self.policy.timeout_s, "cleanup": self.policy.cleanup}
+        if task.kind != "task":
+            defaults = {"timeout_s": 0.0, "cleanup": True}
         missing = {name: value for name, value in defaults.items() if getattr(task.spec, name) is None}
         return task.model_copy(update={"spec": task.spec.model_copy(update=missing)})
 

@@ -24,7 +24,7 @@ _EXAMPLE = {"name": "hello", "image": "busybox:stable", "command": "echo", "args
 @router.get("", operation_id="compatListTasks", summary="List tasks", responses=error_responses(), dependencies=_READ)
 async def list_tasks(context: ContextDep) -> list[CompatTask]:
     """Return the newest 1,000 tasks, newest first."""
-    return [to_compat_task(task) for task in await context.store.tasks.list_tasks(limit=_MAX_TASKS)]
+    return [to_compat_task(task) for task in await context.store.tasks.list_tasks(limit=_MAX_TASKS, kind="task")]
 
 
 @router.post(

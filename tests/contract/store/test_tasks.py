@@ -52,6 +52,15 @@ async def test_concurrent_assignments_respect_the_ledger_and_the_slots(store: Sq
     assert len(await store.ledger.list_leases()) == 2
 
 
+async def test_claims_are_listed_by_kind_and_need_no_slot(store: SqlStore) -> None:
+    first, second, third = build_tasks(build_spec(count=3))
+    before, after = (each.model_copy(update={"kind": "claim"}) for each in (first, third))
+    for each in await store.tasks.submit([before, second, after]):
+        assert await store.tasks.assign(each.id, PROVIDER, 1)
+    assert [each.id for each in await store.tasks.list_tasks(kind="claim")] == [after.id, before.id]
+    assert await store.tasks.count_states() == {"starting": 1}
+
+
 async def test_dependents_are_queued_or_skipped_with_their_dependency(store: SqlStore) -> None:
     specs = build_spec(name="a", count=2), build_spec(name="b", depends_on=["a"]), build_spec(depends_on=["b"])
     first, second, middle, _ = await store.tasks.submit(build_tasks(*specs))
