@@ -10,6 +10,7 @@ from iarnet.models.provider import ProviderState
 from iarnet.models.quantity import format_milli_units, format_size
 from iarnet.models.resources import Capacity, Resources
 from iarnet.models.task import Task, TaskSpec
+from iarnet.models.task_queue import QueueSnapshot
 from iarnet.placement.capacity import add_reservation, group_by_ledger
 from iarnet.placement.filters import find_provider_rejection
 from iarnet.placement.provider_ranks import Ranking, rank_providers
@@ -26,14 +27,6 @@ class QueueDecision(NamedTuple):
     provider_id: str = ""
     reason: str = ""
     awaited: frozenset[str] = frozenset()
-
-
-class ProviderRefusal(NamedTuple):
-    """A provider currently takes no task that needs at least `resources`."""
-
-    provider_id: str
-    reason: str
-    resources: Resources = Resources()
 
 
 def order_queue(tasks: Sequence[Task]) -> list[Task]:
@@ -56,36 +49,22 @@ def build_task_demand(spec: TaskSpec) -> PlacementDemand:
     )
 
 
-def plan_dispatch(
-    queued: Sequence[Task],
-    active: Sequence[Task],
-    providers: Sequence[ProviderState],
-    max_concurrent: int,
-    refusals: Sequence[ProviderRefusal] = (),
-    borrowed: Mapping[str, Resources] | None = None,
-) -> list[QueueDecision]:
+def plan_dispatch(snapshot: QueueSnapshot) -> list[QueueDecision]:
     """Decide for each queued task.
 
     A task that waits keeps later ones off the providers where it will fit once the running tasks have ended, so small
     tasks cannot starve a large one. They may still start anywhere else. The providers of one machine count as one.
-
-    Args:
-        queued: The tasks that wait for capacity, in the order of their submission.
-        active: The tasks that hold capacity.
-        providers: All providers, with their reservations.
-        max_concurrent: The most tasks that may be active.
-        refusals: What providers have refused, and have not had room for since.
-        borrowed: What the tasks of other nodes hold, by provider ID.
     """
-    usable = [state for state in providers if not state.info.adopted_origin_id]
+    max_concurrent, refusals = snapshot.max_concurrent, snapshot.refusals
+    usable = [state for state in snapshot.providers if not state.info.adopted_origin_id]
     states = {state.info.id: assume_peer_limit(state) for state in usable}
     # A peer counts with its last reported share here: this node cannot drain what others hold.
     pools = group_by_ledger(usable)
-    drained = {s.info.id: _without_tasks(s, pools[s.info.id], active, borrowed or {}) for s in usable}
-    slots, held = max_concurrent - sum(task.needs_slot for task in active), set[str]()
+    drained = {s.info.id: _without_tasks(s, pools[s.info.id], snapshot) for s in usable}
+    slots, held = max_concurrent - sum(task.needs_slot for task in snapshot.active), set[str]()
     reasons: dict[str, str] = {}
     decisions: list[QueueDecision] = []
-    for task in order_queue(queued):
+    for task in order_queue(snapshot.queued):
         if task.needs_slot and slots <= 0:
             reason = f"Waiting for a slot: tasks.max_concurrent is {max_concurrent}, and all slots are in use."
             decisions.append(QueueDecision(task.id, reason=reason))
@@ -146,11 +125,9 @@ def require_possible_fit(spec: TaskSpec, providers: Sequence[ProviderState]) -> 
     )
 
 
-def _without_tasks(
-    state: ProviderState, pool: Sequence[str], active: Sequence[Task], borrowed: Mapping[str, Resources]
-) -> ProviderState:
-    own = [task.spec.resources.to_resources() for task in active if task.attempts[-1].provider_id in pool]
-    held = sum((*own, *(borrowed[id] for id in pool if id in borrowed)), Resources())
+def _without_tasks(state: ProviderState, pool: Sequence[str], snapshot: QueueSnapshot) -> ProviderState:
+    own = [task.spec.resources.to_resources() for task in snapshot.active if task.attempts[-1].provider_id in pool]
+    held = sum((*own, *(each.resources for each in snapshot.borrowed if each.provider_id in pool)), Resources())
     return state.model_copy(update={"reserved": state.reserved.minus(held)})
 
 

@@ -9,12 +9,13 @@ from typing import NamedTuple
 import structlog
 
 from iarnet.errors import IarnetError, InsufficientCapacity, NotFound
+from iarnet.models.lease import Lease
 from iarnet.models.provider import ProviderState
-from iarnet.models.resources import Resources
 from iarnet.models.task import ACTIVE_STATES, WAITING_STATES, Task, TaskNotice
+from iarnet.models.task_queue import ProviderRefusal, QueueSnapshot
 from iarnet.models.workload import is_task_app
 from iarnet.placement.capacity import add_reservation
-from iarnet.placement.task_queue import ProviderRefusal, plan_dispatch
+from iarnet.placement.task_queue import plan_dispatch
 from iarnet.planning.node_selection import is_provider_stale
 from iarnet.planning.task_lifecycle import begin_attempt
 from iarnet.runtime import fault_injection
@@ -92,13 +93,18 @@ class TaskDispatcher:
             # Read first: a task leaves this list only after it has left the queue.
             pending = self._peers.list_pending()
             if queued := await self._store.tasks.list_tasks(["queued"]):
-                await self._dispatch(queued[::-1], pending)
+                await self._dispatch(await self._build_snapshot(queued, pending), pending)
             else:
                 self._awaited = frozenset()
             self.on_dispatch(self._awaited)
             return bool(queued)
         finally:
             self._notices_due.set()
+
+    async def take_snapshot(self) -> QueueSnapshot:
+        """Return the input that a pass would give to `plan_dispatch` now. Nothing is changed."""
+        pending = self._peers.list_pending()
+        return await self._build_snapshot(await self._store.tasks.list_tasks(["queued"]), pending)
 
     async def restart_missing_workflows(self) -> None:
         """Start the workflow of each unfinished task that has none, for example because it was terminated."""
@@ -117,23 +123,33 @@ class TaskDispatcher:
             except NotFound:
                 await self._workflows.notify_existing(workflow_id, TaskNotice(node=self._policy.node))
 
-    async def _dispatch(self, queued: Sequence[Task], pending: Mapping[str, str]) -> None:
-        tasks, limit, now = self._store.tasks, self._policy.max_concurrent, time.monotonic()
-        active = await tasks.list_tasks(ACTIVE_STATES)
+    async def _build_snapshot(self, queued: Sequence[Task], pending: Mapping[str, str]) -> QueueSnapshot:
+        """Read the rest of a snapshot. `queued` is newest first, and `pending` has provider IDs by task ID."""
+        active, now = await self._store.tasks.list_tasks(ACTIVE_STATES), time.monotonic()
         # Only the node that knows a peer can ask it. Another node on this store has its own entry for that peer.
         known = await self._store.providers.list_states()
         states = {s.info.id: s for s in known if not s.info.node_id or s.info.home == self._policy.node}
         assigned = {task.id for task in active}
-        waiting = {task.id: task for task in queued if task.id not in pending and task.id not in assigned}
-        planned = dict(states)
-        for task in (each for each in queued if each.id in pending and each.id not in assigned):
+        unassigned = [task for task in reversed(queued) if task.id not in assigned]
+        for task in (each for each in unassigned if each.id in pending):
             active.append(begin_attempt(task, id := pending[task.id], task.created_at))
-            if id in planned:
-                planned[id] = add_reservation(planned[id], [task.spec.resources.to_resources()])
+            if id in states:
+                states[id] = add_reservation(states[id], [task.spec.resources.to_resources()])
         paused = [ProviderRefusal(id, pause.reason) for id, pause in self._pauses.items() if pause.until > now]
-        borrowed = await self._sum_borrowed_tasks()
-        refusals = [*self._peers.refusals, *paused, *self._refuse_stale(states.values())]
-        decisions = plan_dispatch([*waiting.values()], active, [*planned.values()], limit, refusals, borrowed)
+        return QueueSnapshot(
+            queued=tuple(task for task in unassigned if task.id not in pending),
+            active=tuple(active),
+            providers=tuple(states.values()),
+            max_concurrent=self._policy.max_concurrent,
+            refusals=(*self._peers.refusals, *paused, *self._refuse_stale(states.values())),
+            borrowed=await self._list_borrowed_tasks(),
+        )
+
+    async def _dispatch(self, snapshot: QueueSnapshot, pending: Mapping[str, str]) -> None:
+        tasks, limit = self._store.tasks, snapshot.max_concurrent
+        states = {state.info.id: state for state in snapshot.providers}
+        waiting = {task.id: task for task in snapshot.queued}
+        decisions = plan_dispatch(snapshot)
         for decision in (each for each in decisions if each.provider_id):
             if (state := states[decision.provider_id]).info.node_id:
                 self._peers.add(waiting[decision.task_id], state)
@@ -158,14 +174,11 @@ class TaskDispatcher:
         stale = (state.info for state in others if is_provider_stale(state, self._clock()))
         return [ProviderRefusal(info.id, f"Node {info.home} has stopped reporting it.") for info in stale]
 
-    async def _sum_borrowed_tasks(self) -> dict[str, Resources]:
-        """Sum the resources of other nodes' running tasks by provider ID."""
-        sums: dict[str, Resources] = {}
-        for lease in (each for each in await self._store.peer_leases.list() if is_task_app(each.app)):
-            for entry in await self._store.ledger.list_leases(app=lease.ledger_app):
-                if entry.resources.memory_bytes:
-                    sums[entry.provider_id] = sums.get(entry.provider_id, Resources()) + entry.resources
-        return sums
+    async def _list_borrowed_tasks(self) -> tuple[Lease, ...]:
+        """Return the ledger's entries for other nodes' tasks that have not exited."""
+        apps = [each.ledger_app for each in await self._store.peer_leases.list() if is_task_app(each.app)]
+        entries = [entry for app in apps for entry in await self._store.ledger.list_leases(app=app)]
+        return tuple(entry for entry in entries if entry.resources.memory_bytes)
 
     async def _notify(self) -> bool:
         while batch := await self._store.tasks.list_notices(_NOTICE_BATCH):

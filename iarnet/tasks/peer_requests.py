@@ -11,8 +11,9 @@ from iarnet.errors import IarnetError, InsufficientCapacity
 from iarnet.models.provider import ProviderInfo, ProviderState
 from iarnet.models.resources import Resources
 from iarnet.models.task import Task
+from iarnet.models.task_queue import ProviderRefusal
 from iarnet.models.workload import build_task_instance_name
-from iarnet.placement.task_queue import ProviderRefusal, assume_peer_limit
+from iarnet.placement.task_queue import assume_peer_limit
 from iarnet.store.base import TaskRepository
 from iarnet.tasks.base import TaskReservations
 

@@ -1,5 +1,6 @@
 """The order in which queued tasks start, and the refusal of those that never can."""
 
+from collections.abc import Sequence
 from datetime import UTC, datetime
 from typing import Any
 
@@ -11,10 +12,11 @@ from iarnet.errors import DependencyCycle, InsufficientCapacity
 from iarnet.models.provider import ProviderCapabilities, ProviderState
 from iarnet.models.resources import MIB, ProviderLimits, Resources
 from iarnet.models.task import Task, TaskResources, TaskSpec
+from iarnet.models.task_queue import ProviderRefusal, QueueSnapshot
 from iarnet.placement.capacity import limit_capacity
-from iarnet.placement.task_queue import ProviderRefusal, plan_dispatch, require_possible_fit
+from iarnet.placement.task_queue import QueueDecision, plan_dispatch, require_possible_fit
 from iarnet.planning.task_graph import expand_submission
-from iarnet.planning.task_lifecycle import begin_attempt
+from iarnet.planning.task_lifecycle import begin_attempt, build_task_lease
 from tests.unit.placement.test_scheduler import provider
 
 NOW = datetime(2026, 1, 1, tzinfo=UTC)
@@ -40,8 +42,14 @@ def build_peer(id: str, *, limit_mib: int, share_mib: int, remote_id: str = "loc
     return state.model_copy(update={"info": info})
 
 
+def plan(queued: list[Task], states: Sequence[ProviderState], slots: int = 100, **fields: Any) -> list[QueueDecision]:
+    """Plan from a snapshot that has been serialized, as that of a simulation may be."""
+    snapshot = QueueSnapshot(queued=tuple(queued), providers=tuple(states), max_concurrent=slots, **fields)
+    return plan_dispatch(QueueSnapshot.model_validate_json(snapshot.model_dump_json()))
+
+
 def list_providers(queued: list[Task], active: list[Task], *states: ProviderState) -> list[str]:
-    chosen = {each.task_id: each.provider_id for each in plan_dispatch(queued, active, states, 100)}
+    chosen = {each.task_id: each.provider_id for each in plan(queued, states, active=active)}
     return [chosen[task.id] for task in queued]
 
 
@@ -82,10 +90,8 @@ def test_task_that_waits_for_an_application_holds_nobody_back() -> None:
 
 def test_waiting_tasks_name_the_slot_limit_and_a_refusal() -> None:
     queued, states = build_tasks(build_spec(count=2)), [build_provider("p", 100)]
-    assert "tasks.max_concurrent" in plan_dispatch(queued, [], states, 1)[1].reason
-    assert plan_dispatch(queued, [], states, 9, [ProviderRefusal("p", "It is full.")])[0].reason.endswith(
-        "p: It is full."
-    )
+    assert "tasks.max_concurrent" in plan(queued, states, 1)[1].reason
+    assert plan(queued, states, refusals=[ProviderRefusal("p", "It is full.")])[0].reason.endswith("p: It is full.")
 
 
 @given(
@@ -97,7 +103,7 @@ def test_one_provider_serves_the_longest_prefix_that_fits(tasks: list[tuple[int,
     queued = build_tasks(*(build_spec(size, priority=priority) for size, priority in tasks))
     order = sorted(range(len(tasks)), key=lambda n: (-tasks[n][1], n))
     fitting = [n for k, n in enumerate(order) if k < slots and sum(tasks[m][0] for m in order[: k + 1]) <= mib]
-    decisions = plan_dispatch(queued, [], [build_provider("p", mib)], slots)
+    decisions = plan(queued, [build_provider("p", mib)], slots)
     assert [each.task_id for each in decisions if each.provider_id] == [queued[n].id for n in fitting]
     assert all(each.provider_id or each.reason for each in decisions)
 
@@ -125,13 +131,14 @@ def test_refused_task_lets_a_smaller_one_ask_unless_its_own_node_is_in_its_way()
     refusals = [ProviderRefusal("peer", "It is full.", queued[0].spec.resources.to_resources())]
     for share_mib, expected in ((50, ["", "", "peer"]), (80, ["", "", ""])):
         states = [build_peer("peer", limit_mib=100, share_mib=share_mib)]
-        assert [each.provider_id for each in plan_dispatch(queued, [], states, 9, refusals)] == expected
+        assert [each.provider_id for each in plan(queued, states, refusals=refusals)] == expected
 
 
 def test_task_awaits_a_provider_that_borrowed_tasks_fill_but_not_one_that_applications_fill() -> None:
     queued, states = build_tasks(build_spec(80)), [build_provider("p", 100, 50)]
-    assert plan_dispatch(queued, [], states, 9, (), {"p": Resources(memory_bytes=50 * MIB)})[0].awaited == {"p"}
-    assert plan_dispatch(queued, [], states, 9)[0].awaited == set()
+    lease = build_task_lease(begin_attempt(build_tasks(build_spec(50), key="other")[0], "p", NOW))
+    assert plan(queued, states, borrowed=[lease])[0].awaited == {"p"}
+    assert plan(queued, states)[0].awaited == set()
 
 
 def test_scope_of_adopted_applications_runs_no_task() -> None:
