@@ -32,6 +32,7 @@ from iarnet.models.instance import Instance
 from iarnet.models.lease import Lease
 from iarnet.models.placement import Placement
 from iarnet.models.plan import IrreversibleEffect, Operation, Plan
+from iarnet.models.pool import build_unknown_pool_error
 from iarnet.models.provider import ProviderState
 from iarnet.models.workflow_io import ChangeRequest, SelectProvidersRequest
 from iarnet.monitoring.published_ports import is_host_reachable
@@ -296,9 +297,17 @@ class PlanningActivities:
     async def _create_placer(
         self, request: ChangeRequest, revision: Revision, snapshot: AppStateSnapshot
     ) -> RevisionPlacer:
+        await self._require_pools(revision)
         candidates = self._candidate_providers(snapshot)
         architectures = await find_image_architectures(self._images, revision, candidates)
         return RevisionPlacer(request, revision, snapshot, candidates, architectures)
+
+    async def _require_pools(self, revision: Revision) -> None:
+        if required := {c.name: c.placement.pool for c in revision.components if c.placement and c.placement.pool}:
+            known = {pool.name for pool in await self._store.pools.list_pools()}
+            for component, pool in required.items():
+                if pool not in known:
+                    raise build_unknown_pool_error(pool, where=f"{component}.placement.pool")
 
     async def _place(
         self, prepare: PrepareChangeInput, revision: Revision, snapshot: AppStateSnapshot

@@ -45,7 +45,7 @@ from iarnet.models.variables import ALL_COMPONENTS, COMPOSE_SETTINGS, format_var
 HEALTH_FIELDS = ("type", "path", "service", "port", "command", "interval", "timeout", "start_period", "retries")
 LIMIT_FIELDS = tuple(CircuitBreakerLimits.model_fields)
 EJECTION_FIELDS = ("after", "for", "percent")
-PLACEMENT_FIELDS = ("provider", "region", "labels", "spread")
+PLACEMENT_FIELDS = ("provider", "region", "labels", "pool", "spread")
 _INVALID_VALUE_HINT = "Set a different value, or an empty value to remove the override."
 _BACKING_KINDS = ("database", "cache", "queue")
 _GROUPS = {
@@ -309,6 +309,8 @@ def _override_placement(component: Component, field: str, value: str) -> Placeme
     items = [] if value.strip() == "any" else [item.strip() for item in value.split(",")]
     if field == "spread":
         facts["spread"] = _parse_boolean(value)
+    elif field == "pool":
+        facts["pool"] = value.strip() if items else None
     elif field == "labels":
         if not all("=" in item for item in items):
             raise ValueError(f"{value[:60]!r} is not a list of labels, such as disk=ssd,zone=a.")

@@ -59,6 +59,7 @@ def _export_component(component: Component, analysis: Analysis, overrides: AppOv
                 "provider": list(placement.providers),
                 "region": list(placement.regions),
                 "labels": placement.labels,
+                "pool": placement.pool,
                 "spread": placement.spread or None,
             }
         ),

@@ -31,6 +31,7 @@ from iarnet.cli.commands import (
     network,
     node,
     peers,
+    pools,
     providers,
     reconcile,
     registries,
@@ -68,6 +69,7 @@ HELP_SECTIONS = {
         "worker",
         "node",
         "providers",
+        "pools",
         "registries",
         "network",
         "peers",
@@ -230,6 +232,7 @@ def _build_app() -> typer.Typer:
     root.command("run", cls=PlainHelpCommand, context_settings=options_first, epilog=_EPILOG)(run.run_task)
     for group in (
         _build_tasks_group(),
+        _build_pools_group(),
         _build_group(
             "apps",
             "List and describe applications.",
@@ -355,6 +358,18 @@ def _build_tasks_group() -> typer.Typer:
     )
     group.add_typer(templates, name="templates")
     return group
+
+
+def _build_pools_group() -> typer.Typer:
+    return _build_group(
+        "pools",
+        "List and manage pools of nodes and providers.",
+        ls=pools.list_pools,
+        show=pools.show_pool,
+        create=pools.create_pool,
+        edit=pools.edit_pool,
+        rm=pools.delete_pool,
+    )
 
 
 def _build_group(name: str, summary: str, **commands: Any) -> typer.Typer:

@@ -180,13 +180,14 @@ _PlacementText = Annotated[str, StringConstraints(pattern=r"^[^\x00-\x1f\x7f]+$"
 class PlacementConstraints(Value):
     """Restrictions on where a component runs. An empty field restricts nothing.
 
-    A provider must be one of `providers`, be in one of `regions`, and have all `labels`. `spread` distributes the
-    replicas evenly over the nodes of the eligible providers.
+    A provider must be one of `providers`, be in one of `regions` and in the `pool`, and have all `labels`. `spread`
+    distributes the replicas evenly over the nodes of the eligible providers.
     """
 
     providers: tuple[_PlacementText, ...] = Field(default=(), max_length=64)
     regions: tuple[_PlacementText, ...] = Field(default=(), max_length=64)
     labels: dict[_PlacementText, _PlacementText] = Field(default={}, max_length=32)
+    pool: ComponentName | None = None
     spread: bool = False
 
 

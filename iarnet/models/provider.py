@@ -117,6 +117,11 @@ class ProviderInfo(Value):
         return f"machine/{self.machine}" if self.machine and not self.node_id else self.id
 
     @property
+    def node_name(self) -> str:
+        """The name of the node that owns it, for display. A peer's provider is named `{remote_id} on {node}`."""
+        return self.name.removeprefix(f"{self.remote_id} on ") if self.node_id else self.home
+
+    @property
     def runs_containers(self) -> bool:
         """Whether applications can run on it."""
         return "container" in self.capabilities.workloads
@@ -225,7 +230,7 @@ class ProviderState(Value):
     `capacity` is the share that applications may use, after `limits` and the system reserve. `reserved` is the sum of
     the leases, and `managed_usage` the measured usage of the instances that IARNet manages, on all providers with its
     `ledger_key`. With `is_advertised`, the state comes from gossip: the provider is a peer's, this node has nothing
-    on it, and nothing monitors it.
+    on it, and nothing monitors it. `pools` names the pools that contain it.
     """
 
     info: ProviderInfo
@@ -237,6 +242,7 @@ class ProviderState(Value):
     health: ProviderHealth
     seen_at: Timestamp
     is_advertised: bool = False
+    pools: tuple[str, ...] = ()
 
 
 class ProviderEvent(Value):

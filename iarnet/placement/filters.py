@@ -13,6 +13,7 @@ from iarnet.placement.capacity import (
     free_resources,
     list_free_per_machine,
 )
+from iarnet.placement.pools import filter_by_pool
 
 PlacementFilter = Callable[[Sequence[PlacementDemand], ProviderState], str | None]
 
@@ -224,6 +225,7 @@ PLACEMENT_FILTERS: tuple[tuple[str, PlacementFilter], ...] = (
     ("status", filter_by_status),
     ("pinned", filter_by_pinned_provider),
     ("provider", filter_by_provider_id),
+    ("pool", filter_by_pool),
     ("region", filter_by_region),
     ("labels", filter_by_labels),
     ("capabilities", filter_by_capabilities),

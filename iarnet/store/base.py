@@ -24,6 +24,7 @@ from iarnet.models.lease import HostPort, Lease
 from iarnet.models.network import Peer
 from iarnet.models.peer_feed import DiscoveredProvider, PeerChangeBatch, PeerTableSize
 from iarnet.models.plan import ChangeCause, Plan
+from iarnet.models.pool import Pool
 from iarnet.models.provider import ProviderRegistration, ProviderState
 from iarnet.models.resources import Resources
 from iarnet.models.sharing import PeerLease, Scope
@@ -735,7 +736,7 @@ class TaskRepository(Protocol):
 
         Raises:
             AlreadyExists: A task exists with another fingerprint.
-            NotFound: A dependency does not exist.
+            NotFound: A dependency or a pool does not exist.
         """
         ...
 
@@ -794,6 +795,27 @@ class TaskRepository(Protocol):
 
     async def clear_notices(self, receipts: Mapping[str, int]) -> None:
         """Record that workflows have been notified, unless their tasks have changed again."""
+
+
+class PoolRepository(Protocol):
+    """Storage of pools. The methods that name a pool raise `NotFound` unless it exists."""
+
+    async def create(self, pool: Pool) -> None:
+        """Store a new pool, or raise `AlreadyExists`."""
+
+    async def replace(self, pool: Pool) -> None:
+        """Replace the pool with this name."""
+
+    async def get(self, name: str) -> Pool:
+        """Return a pool."""
+        ...
+
+    async def list_pools(self) -> list[Pool]:
+        """Return all pools, ordered by name."""
+        ...
+
+    async def delete(self, name: str) -> None:
+        """Delete a pool. Raises `Conflict` while an unfinished row of the queue names it."""
 
 
 class TaskTemplateRepository(Protocol):
@@ -903,6 +925,11 @@ class Store(Protocol):
     @property
     def tasks(self) -> TaskRepository:
         """Tasks and their queue."""
+
+    @property
+    def pools(self) -> PoolRepository:
+        """Named sets of nodes and providers."""
+        ...
 
     @property
     def task_templates(self) -> TaskTemplateRepository:

@@ -7,11 +7,13 @@ from typing import Any
 from sqlalchemy import Connection, bindparam, select, update
 
 from iarnet.errors import AlreadyExists, NotFound
+from iarnet.models.pool import Pool
 from iarnet.models.provider import ProviderRegistration, ProviderState
 from iarnet.models.resources import Resources
 from iarnet.store.base import MAX_CLOCK_SKEW, Clock
 from iarnet.store.database import Database
 from iarnet.store.ledger import sum_leases
+from iarnet.store.pools import read_pools
 from iarnet.store.statements import (
     delete_rows,
     insert_if_absent,
@@ -107,9 +109,16 @@ class SqlProviderRepository:
 
         def work(connection: Connection) -> list[ProviderState]:
             leased, states = sum_leases(connection, now), [*select_rows(connection, _STATES).scalars()]
+            states = _add_pools(states, read_pools(connection))
             reserved: defaultdict[str, Resources] = defaultdict(Resources)
             for info in (state.info for state in states if state.info.id in leased):
                 reserved[info.ledger_key] += leased[info.id]
             return [state.model_copy(update={"reserved": reserved[state.info.ledger_key]}) for state in states]
 
         return await self._database.read(work)
+
+
+def _add_pools(states: list[ProviderState], pools: list[Pool]) -> list[ProviderState]:
+    """Set `pools`, replacing what was stored with a state."""
+    names = (tuple(pool.name for pool in pools if pool.contains(state.info)) for state in states)
+    return [s if s.pools == n else s.model_copy(update={"pools": n}) for s, n in zip(states, names, strict=True)]

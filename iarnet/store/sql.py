@@ -17,6 +17,7 @@ from iarnet.store.instances import SqlInstanceRepository
 from iarnet.store.ledger import SqlResourceLedger
 from iarnet.store.peer_leases import SqlPeerLeaseRepository
 from iarnet.store.peers import SqlPeerRepository
+from iarnet.store.pools import SqlPoolRepository
 from iarnet.store.providers import SqlProviderRepository
 from iarnet.store.revisions import SqlRevisionRepository
 from iarnet.store.secrets import SqlSecretRepository
@@ -43,6 +44,7 @@ class SqlStore:
         self.usage = SqlUsageRepository(database)
         self.volumes = SqlVolumeRepository(database)
         self.providers = SqlProviderRepository(database, clock)
+        self.pools = SqlPoolRepository(database)
         self.peers = SqlPeerRepository(database, clock)
         self.ledger = SqlResourceLedger(database, clock)
         self.task_templates = SqlTaskTemplateRepository(database)

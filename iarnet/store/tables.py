@@ -30,6 +30,7 @@ from iarnet.models.instance import Instance, InstanceSpec
 from iarnet.models.network import AdvertisedProvider, Peer
 from iarnet.models.peer_feed import PeerChange
 from iarnet.models.plan import Plan
+from iarnet.models.pool import Pool
 from iarnet.models.provider import ProviderRegistration, ProviderState
 from iarnet.models.sharing import PeerLease
 from iarnet.models.source import GitSource, SourceSnapshot
@@ -458,6 +459,13 @@ task_templates = Table(
     metadata,
     Column("name", Text, primary_key=True),
     Column("template", JsonDocument(TaskTemplate), nullable=False),
+)
+
+pools = Table(
+    "pools",
+    metadata,
+    Column("name", Text, primary_key=True),
+    Column("pool", JsonDocument(Pool), nullable=False),
 )
 
 task_logs = Table(

@@ -14,6 +14,7 @@ from iarnet.planning.task_lifecycle import begin_attempt, build_task_lease, skip
 from iarnet.store.base import Clock
 from iarnet.store.database import Database
 from iarnet.store.ledger import release_leases, reserve_leases
+from iarnet.store.pools import require_pools
 from iarnet.store.statements import delete_rows, select_rows
 from iarnet.store.tables import task_dependencies, tasks
 from iarnet.store.task_files import add_file_references
@@ -178,6 +179,7 @@ def _submit(connection: Connection, submitted: Sequence[Task], now: datetime) ->
                 hint="Use a new key, or repeat the first submission exactly.",
             )
         return existing
+    require_pools(connection, (task.spec.placement.pool for task in submitted))
     own = {task.id for task in submitted}
     earlier = [_require(connection, id) for id in sorted({id for t in submitted for id in t.dependencies} - own)]
     blocked = {"state": "blocked", "message": _BLOCKED}

@@ -51,7 +51,7 @@ class TaskService:
         Raises:
             InsufficientCapacity: A task can never fit.
             DependencyCycle: The tasks depend on each other in a cycle.
-            NotFound: A secret, an upload or a dependency does not exist.
+            NotFound: A secret, an upload, a pool or a dependency does not exist.
             InvalidInput: A name is used twice, or a secret is reserved.
             AlreadyExists: The key was used for a different submission.
         """
@@ -75,6 +75,8 @@ class TaskService:
             states = await self.store.providers.list_states()
             for spec in specs:
                 await self._require_secrets(spec)
+                if spec.placement.pool:
+                    await self.store.pools.get(spec.placement.pool)
                 require_possible_fit(spec, states)
             await self.files.check_inputs(tasks)
         stored = await self.store.tasks.submit([self._apply_defaults(task) for task in tasks])

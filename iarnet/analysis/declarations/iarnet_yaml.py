@@ -303,6 +303,8 @@ def _placement(node: YamlNode) -> PlacementConstraints:
     facts: dict[str, Any] = {f"{key}s": _names(spec[key], key) for key in ("provider", "region") if key in spec}
     if "labels" in spec:
         facts["labels"] = {key: value.text("labels") for key, value in spec["labels"].mapping("labels").items()}
+    if "pool" in spec:
+        facts["pool"] = spec["pool"].text("pool")
     if "spread" in spec:
         facts["spread"] = _boolean(spec["spread"], "spread")
     return _validate(PlacementConstraints, facts, node)
@@ -398,4 +400,4 @@ HEALTH_KEYS = ("type", "path", "service", "port", "command", "interval", "timeou
 HEALTH_TYPES = ("http", "grpc", "tcp", "command", "none")
 LIMIT_KEYS = tuple(CircuitBreakerLimits.model_fields)
 EJECTION_KEYS = ("after", "for", "percent")
-PLACEMENT_KEYS = ("provider", "region", "labels", "spread")
+PLACEMENT_KEYS = ("provider", "region", "labels", "pool", "spread")

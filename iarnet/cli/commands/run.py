@@ -76,6 +76,7 @@ def run_task(
     providers: Annotated[
         _Texts, typer.Option("--provider", metavar="ID", help="Run on one of these providers. Repeatable.")
     ] = None,
+    pool: Annotated[_Text, typer.Option(metavar="NAME", help="Run on a provider of this pool.")] = None,
     regions: Annotated[
         _Texts, typer.Option("--region", metavar="NAME", help="Run in one of these regions. Repeatable.")
     ] = None,
@@ -121,6 +122,7 @@ def run_task(
         words = [] if image is None else [image, *_drop_separator(command or [], kind)]
         placement = {
             "providers": providers or None,
+            "pool": pool,
             "regions": regions or None,
             "labels": parse_key_values(labels, "--label", example="gpu=a100"),
         }
