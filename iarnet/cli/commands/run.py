@@ -19,14 +19,15 @@ from iarnet.cli.task_run import (
     submit_detached,
 )
 from iarnet.cli.task_transfer import parse_input_options, save_outputs
-from iarnet.cli.variables import parse_assignments, read_env_files
 from iarnet.cli.vm_options import BootTimeoutOption, CloudInitOption, PublishOption, parse_vm_options
+from iarnet.cli.workload_options import WorkloadOptions, expand_workload_options
 from iarnet.errors import InvalidInput
 
 _Text = str | None
 _Texts = list[str] | None
 
 
+@expand_workload_options
 def run_task(
     ctx: typer.Context,
     image: Annotated[
@@ -36,27 +37,8 @@ def run_task(
         _Texts, typer.Argument(metavar="COMMAND...", help="Defaults to the image's command.", show_default=False)
     ] = None,
     *,
+    workload: WorkloadOptions,
     kind: Annotated[_Text, typer.Option("--type", metavar="TYPE", help="container (default), process or vm.")] = None,
-    name: Annotated[_Text, typer.Option("--name", metavar="NAME", help="Name to show in listings.")] = None,
-    cpu: Annotated[_Text, typer.Option(metavar="CORES", help="CPU limit, such as 0.5. Defaults to 1.")] = None,
-    memory: Annotated[
-        _Text, typer.Option("--memory", "-m", metavar="SIZE", help="Memory limit. Defaults to 256Mi.")
-    ] = None,
-    storage: Annotated[_Text, typer.Option(metavar="SIZE", help="Disk limit. Defaults to none.")] = None,
-    gpu: Annotated[_Text, typer.Option(metavar="N", help="Number of GPUs.")] = None,
-    env: Annotated[
-        _Texts, typer.Option("--env", "-e", metavar="NAME=VALUE", help="Set an environment variable. Repeatable.")
-    ] = None,
-    env_files: Annotated[
-        _Texts, typer.Option("--env-file", metavar="FILE", help="Read variables from an env file. Repeatable.")
-    ] = None,
-    secrets: Annotated[
-        _Texts,
-        typer.Option("--secret", metavar="NAME=SECRET", help="Set a variable from a stored secret. Repeatable."),
-    ] = None,
-    entrypoint: Annotated[_Text, typer.Option(metavar="PROGRAM", help="Replace the image's entrypoint.")] = None,
-    workdir: Annotated[_Text, typer.Option("--workdir", "-w", metavar="DIR", help="Working directory.")] = None,
-    user: Annotated[_Text, typer.Option("--user", "-u", metavar="USER", help="User in the container.")] = None,
     cloud_init: CloudInitOption = None,
     publish: PublishOption = None,
     boot_timeout: BootTimeoutOption = None,
@@ -64,24 +46,10 @@ def run_task(
         _Text,
         typer.Option(metavar="DURATION", help="Time limit of each attempt; 0 for none. Defaults to tasks.timeout."),
     ] = None,
-    stop_grace_period: Annotated[
-        _Text, typer.Option(metavar="DURATION", help="Time between SIGTERM and SIGKILL.")
-    ] = None,
     retries: Annotated[int | None, typer.Option(metavar="N", help="How often to repeat a failed attempt.")] = None,
-    priority: Annotated[int | None, typer.Option(metavar="N", help="Higher starts first. Defaults to 0.")] = None,
     cleanup: Annotated[
         bool | None,
         typer.Option("--cleanup/--no-cleanup", help="Remove the instance at the end. Defaults to tasks.cleanup."),
-    ] = None,
-    providers: Annotated[
-        _Texts, typer.Option("--provider", metavar="ID", help="Run on one of these providers. Repeatable.")
-    ] = None,
-    pool: Annotated[_Text, typer.Option(metavar="NAME", help="Run on a provider of this pool.")] = None,
-    regions: Annotated[
-        _Texts, typer.Option("--region", metavar="NAME", help="Run in one of these regions. Repeatable.")
-    ] = None,
-    labels: Annotated[
-        _Texts, typer.Option("--label", metavar="KEY=VALUE", help="Run on a provider with this label. Repeatable.")
     ] = None,
     count: Annotated[
         int | None, typer.Option(metavar="N", help="Run an array of N tasks, each with its IARNET_TASK_INDEX.")
@@ -120,23 +88,13 @@ def run_task(
     session = get_session(ctx)
     with reserve_exit_codes(session):
         words = [] if image is None else [image, *_drop_separator(command or [], kind)]
-        placement = {
-            "providers": providers or None,
-            "pool": pool,
-            "regions": regions or None,
-            "labels": parse_key_values(labels, "--label", example="gpu=a100"),
-        }
         # One layer for each group of options.
         spec = merge_fields(
             _select_workload(session, kind, words, template, parameters),
-            {"type": kind, "name": name, "count": count, "depends_on": depends_on or None, "placement": placement},
-            {"retries": retries, "priority": priority, "cleanup": cleanup, "working_dir": workdir, "user": user},
-            {"entrypoint": None if entrypoint is None else [entrypoint] if entrypoint else []},
-            {"env": read_env_files(session, env_files or ()) | parse_assignments(env or (), "--env")},
-            {"secrets": parse_assignments(secrets or (), "--secret")},
+            workload.to_fields(session),
+            {"type": kind, "count": count, "depends_on": depends_on or None, "retries": retries, "cleanup": cleanup},
             parse_vm_options(session, cloud_init, publish or (), boot_timeout),
-            parse_quantity_options(cpu=cpu, memory=memory, storage=storage, gpu=gpu),
-            parse_quantity_options(timeout=timeout, stop_grace_period=stop_grace_period),
+            parse_quantity_options(timeout=timeout),
         )
         directory = prepare_output(session, output, detach=detach)
         staged = parse_input_options(session, inputs or (), input_tasks or ())

@@ -1,0 +1,94 @@
+"""The options that `iarnet run` and `iarnet claims create` share: limits, environment and placement."""
+
+import inspect
+from collections.abc import Callable
+from dataclasses import dataclass
+from functools import wraps
+from typing import Annotated, Any
+
+import typer
+
+from iarnet.cli.arguments import parse_key_values
+from iarnet.cli.session import CliSession
+from iarnet.cli.task_fields import SpecFields, merge_fields, parse_quantity_options
+from iarnet.cli.variables import parse_assignments, read_env_files
+
+_Text = str | None
+_Texts = list[str] | None
+
+
+@dataclass(frozen=True, kw_only=True)
+class WorkloadOptions:
+    """Each field is an option of the commands that are decorated with `expand_workload_options`."""
+
+    name: Annotated[_Text, typer.Option("--name", metavar="NAME", help="Name to show in listings.")] = None
+    cpu: Annotated[_Text, typer.Option(metavar="CORES", help="CPU limit, such as 0.5. Defaults to 1.")] = None
+    memory: Annotated[
+        _Text, typer.Option("--memory", "-m", metavar="SIZE", help="Memory limit. Defaults to 256Mi.")
+    ] = None
+    storage: Annotated[_Text, typer.Option(metavar="SIZE", help="Disk limit. Defaults to none.")] = None
+    gpu: Annotated[_Text, typer.Option("--gpus", "--gpu", metavar="N", help="Number of GPUs.")] = None
+    env: Annotated[
+        _Texts, typer.Option("--env", "-e", metavar="NAME=VALUE", help="Set an environment variable. Repeatable.")
+    ] = None
+    env_files: Annotated[
+        _Texts, typer.Option("--env-file", metavar="FILE", help="Read variables from an env file. Repeatable.")
+    ] = None
+    secrets: Annotated[
+        _Texts,
+        typer.Option("--secret", metavar="NAME=SECRET", help="Set a variable from a stored secret. Repeatable."),
+    ] = None
+    entrypoint: Annotated[_Text, typer.Option(metavar="PROGRAM", help="Replace the image's entrypoint.")] = None
+    workdir: Annotated[_Text, typer.Option("--workdir", "-w", metavar="DIR", help="Working directory.")] = None
+    user: Annotated[_Text, typer.Option("--user", "-u", metavar="USER", help="User in the container.")] = None
+    stop_grace_period: Annotated[
+        _Text, typer.Option(metavar="DURATION", help="Time between SIGTERM and SIGKILL.")
+    ] = None
+    priority: Annotated[int | None, typer.Option(metavar="N", help="Higher starts first. Defaults to 0.")] = None
+    providers: Annotated[
+        _Texts, typer.Option("--provider", metavar="ID", help="Run on one of these providers. Repeatable.")
+    ] = None
+    pool: Annotated[_Text, typer.Option(metavar="NAME", help="Run on a provider of this pool.")] = None
+    regions: Annotated[
+        _Texts, typer.Option("--region", metavar="NAME", help="Run in one of these regions. Repeatable.")
+    ] = None
+    labels: Annotated[
+        _Texts, typer.Option("--label", metavar="KEY=VALUE", help="Run on a provider with this label. Repeatable.")
+    ] = None
+
+    def to_fields(self, session: CliSession) -> SpecFields:
+        """Convert the options that were given to fields of a `TaskSpec`. Raises `InvalidInput`."""
+        placement = {
+            "providers": self.providers or None,
+            "regions": self.regions or None,
+            "pool": self.pool,
+            "labels": parse_key_values(self.labels, "--label", example="gpu=a100"),
+        }
+        # One layer for each group of options.
+        return merge_fields(
+            {"name": self.name, "priority": self.priority, "placement": placement},
+            {"working_dir": self.workdir, "user": self.user},
+            {"entrypoint": None if self.entrypoint is None else [self.entrypoint] if self.entrypoint else []},
+            {"env": read_env_files(session, self.env_files or ()) | parse_assignments(self.env or (), "--env")},
+            {"secrets": parse_assignments(self.secrets or (), "--secret")},
+            parse_quantity_options(cpu=self.cpu, memory=self.memory, storage=self.storage, gpu=self.gpu),
+            parse_quantity_options(stop_grace_period=self.stop_grace_period),
+        )
+
+
+def expand_workload_options(command: Callable[..., None]) -> Callable[..., None]:
+    """Replace a command's keyword parameter `workload` with the fields of `WorkloadOptions`.
+
+    Typer has no option groups. It reads the options of a command from its signature.
+    """
+    shared, own = inspect.signature(WorkloadOptions).parameters, inspect.signature(command).parameters
+
+    @wraps(command)
+    def run_command(**arguments: Any) -> None:
+        workload = WorkloadOptions(**{name: arguments.pop(name) for name in shared})
+        command(**arguments, workload=workload)
+
+    parameters = [each for name in own for each in (shared.values() if name == "workload" else [own[name]])]
+    run_command.__signature__ = inspect.Signature(parameters)  # type: ignore[attr-defined]
+    run_command.__annotations__ = {each.name: each.annotation for each in parameters}
+    return run_command
