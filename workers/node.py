@@ -390,6 +390,7 @@ async def _create_adapters(stack: AsyncExitStack, settings: Settings, environmen
             allowlist=HostAllowlist(settings.builds.allowed_hosts),
             credentials=RegistryCredentials(secrets).find,
             region=settings.agent.region,
+            supported_models=settings.agent.supported_models,
             local_labels=settings.docker.labels,
             machine=node_mode.get_machine_id(settings),
         ),

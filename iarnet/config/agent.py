@@ -3,6 +3,7 @@
 from pydantic import Field
 
 from iarnet.models.base import Value
+from iarnet.models.devices import SupportedModels
 
 NODE_NAME_PATTERN = r"[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?"
 _LOCATION_PATTERN = r"^[^\x00-\x1f\x7f-\x9f]{1,63}$"
@@ -26,4 +27,7 @@ class AgentSettings(Value):
     region: str = Field(default="default", pattern=_LOCATION_PATTERN, description="region that this node advertises")
     datacenter: str = Field(
         default="dc1", pattern=_LOCATION_PATTERN, description="datacenter that this node advertises"
+    )
+    supported_models: SupportedModels = Field(
+        default=(), description="names of the AI models that this node can serve, which it advertises"
     )

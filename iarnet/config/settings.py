@@ -17,6 +17,7 @@ from pydantic import BaseModel, Field, SecretStr, ValidationError
 from pydantic.fields import FieldInfo
 
 from iarnet.config.agent import NODE_NAME_PATTERN, AgentSettings
+from iarnet.config.devices import DeviceList
 from iarnet.config.discovery import DiscoverySettings
 from iarnet.config.gossip import GossipSettings
 from iarnet.config.host import HostMonitorSettings
@@ -98,6 +99,10 @@ class Settings(Value):
     token_file: FilePath = Field(
         default_factory=lambda data: data["data_dir"] / "token",
         description="API token, generated on first start with mode 0600; API processes must share it",
+    )
+    devices: DeviceList = Field(
+        default=(),
+        description="devices that NVML does not report, each with `id`, `kind`, `model`, `memory` and `paths`",
     )
     agent: AgentSettings = AgentSettings()
     resources: HostMonitorSettings = HostMonitorSettings()
@@ -244,7 +249,10 @@ def format_config_value(field: str, value: Any) -> Any:
         return "***"
     if isinstance(value, Path):
         return str(value)
-    return list(value) if isinstance(value, tuple) else value
+    if isinstance(value, BaseModel):
+        fields = type(value).model_fields
+        return {fields[name].alias or name: format_config_value(name, each) for name, each in value}
+    return [format_config_value("", each) for each in value] if isinstance(value, tuple) else value
 
 
 def derive_node_name(host: str) -> str:

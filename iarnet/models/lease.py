@@ -3,6 +3,7 @@
 from typing import Literal
 
 from iarnet.models.base import Timestamp, Value
+from iarnet.models.devices import DeviceGrant, DeviceNeeds
 from iarnet.models.resources import Resources
 
 HostPort = tuple[int, str]
@@ -13,7 +14,7 @@ class Lease(Value):
     """Resources allocated to an instance.
 
     A `reserved` lease counts until `expires_at`, which is evaluated on read. An `active` lease counts until it is
-    released.
+    released. The ledger of the provider's owner picks `devices` from `resources.gpu_millis` and `device_needs`.
     """
 
     id: str
@@ -22,6 +23,8 @@ class Lease(Value):
     component: str
     instance: str
     resources: Resources
+    device_needs: DeviceNeeds = DeviceNeeds()
+    devices: tuple[DeviceGrant, ...] = ()
     state: Literal["reserved", "active"]
     epoch: int = 0
     expires_at: Timestamp | None = None

@@ -5,6 +5,7 @@ from typing import Annotated, Literal
 from pydantic import Field
 
 from iarnet.models.base import Timestamp, Value
+from iarnet.models.devices import DeviceCounts, Devices, SupportedModels
 from iarnet.models.provider import ProviderCapabilities, ProviderStatus
 from iarnet.models.resources import Resources
 
@@ -60,6 +61,8 @@ class AdvertisedProvider(Value):
     share: Resources | None = Field(default=None, description="The most that one member may reserve.")
     total: Resources = Resources()
     available: Resources = Resources()
+    devices: Devices = Field(default=(), description="With all grants in `used_millis`, and without utilization.")
+    device_share: DeviceCounts = Field(default={}, description="The most devices, except GPUs, for one member.")
 
 
 class NodeInfo(Value):
@@ -80,6 +83,7 @@ class NodeInfo(Value):
     version: _Text = ""
     resources: Resources = Resources()
     load: NodeLoad = NodeLoad()
+    supported_models: SupportedModels = ()
     providers: tuple[AdvertisedProvider, ...] = Field(default=(), max_length=MAX_ADVERTISED_PROVIDERS)
 
 

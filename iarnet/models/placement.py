@@ -2,6 +2,7 @@
 
 from iarnet.models.base import ComponentName, Value
 from iarnet.models.component import PlacementConstraints
+from iarnet.models.devices import DeviceNeeds
 from iarnet.models.resources import Resources
 from iarnet.models.workload import WorkloadType
 
@@ -11,6 +12,7 @@ class PlacementDemand(Value):
 
     Attributes:
         resources: What each replica needs.
+        devices: Which GPUs and other devices each replica needs.
         architectures: The CPU architectures for which its image exists; empty if unknown.
         container_options: The fields of `ContainerOptions` that it sets.
         peer_refusal: What it asks for that no peer allows, if anything.
@@ -24,6 +26,7 @@ class PlacementDemand(Value):
 
     component: ComponentName
     resources: Resources
+    devices: DeviceNeeds = DeviceNeeds()
     replicas: int = 1
     workload: WorkloadType = "container"
     needs_disk_limit: bool = False

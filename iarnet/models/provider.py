@@ -5,6 +5,7 @@ from typing import Annotated, Literal
 from pydantic import BeforeValidator, Field
 
 from iarnet.models.base import Timestamp, Value, require_number
+from iarnet.models.devices import DeviceGrant
 from iarnet.models.instance import Instance
 from iarnet.models.resources import Capacity, ProviderLimits, Resources
 from iarnet.models.sharing import split_remote_id
@@ -92,6 +93,8 @@ class ProviderInfo(Value):
         region: The region of the node that owns it, if one is configured.
         trusted_with_secrets: Whether instances that use secrets may run on it.
         peer_limit: For a peer's provider, the most that its owner lets this node reserve while it is idle.
+        peer_device_limits: For a peer's provider, how many devices of each kind but `gpu` its owner lends this node.
+        supported_models: The AI models that its node can serve, from `agent.supported_models`.
     """
 
     id: str = Field(pattern=r"^[a-z0-9][a-z0-9-]{0,62}$")
@@ -107,6 +110,8 @@ class ProviderInfo(Value):
     region: str = ""
     trusted_with_secrets: bool = True
     peer_limit: Resources | None = None
+    peer_device_limits: dict[str, int] = {}
+    supported_models: tuple[str, ...] = ()
     architecture: str = "amd64"
     labels: dict[str, str] = {}
     capabilities: ProviderCapabilities = ProviderCapabilities()
@@ -238,6 +243,7 @@ class ProviderState(Value):
     capacity: Capacity
     limits: ProviderLimits = ProviderLimits()
     reserved: Resources = Resources()
+    granted: tuple[DeviceGrant, ...] = ()
     managed_usage: Resources = Resources()
     health: ProviderHealth
     seen_at: Timestamp

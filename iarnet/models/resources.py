@@ -6,6 +6,7 @@ from typing import Literal
 from pydantic import Field
 
 from iarnet.models.base import Value
+from iarnet.models.devices import Devices
 
 MIB = 1024**2
 GIB = 1024**3
@@ -76,6 +77,7 @@ class Capacity(Value):
         machines: The machines of a cluster, if the provider can see them.
         unknown: The fields of `Resources` that the provider cannot measure. They are zero, and placement leaves them
             to the platform unless a limit is configured.
+        devices: The devices that the ledger grants one by one. A cluster lists none: it only counts its GPUs.
     """
 
     total: Resources
@@ -84,6 +86,7 @@ class Capacity(Value):
     requested: Resources | None = None
     machines: tuple[MachineCapacity, ...] = ()
     unknown: tuple[ResourceKind, ...] = ()
+    devices: Devices = ()
 
     def release_machines(self, components: Collection[str]) -> "Capacity":
         """Return the capacity with the requests of components, given as `{app}/{component}`, taken off `machines`."""

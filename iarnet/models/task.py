@@ -2,12 +2,13 @@
 
 from typing import Annotated, Literal, Self, get_args
 
-from pydantic import Field, StringConstraints, model_validator
+from pydantic import Field, StringConstraints, field_validator, model_validator
 
 from iarnet.errors import IarnetError
 from iarnet.models.base import STRICT_NUMBER, ComponentName, StrictBoolean, Timestamp, Value, WorkflowRequest
 from iarnet.models.component import EnvName, PlacementConstraints
 from iarnet.models.container import DEFAULT_STOP_GRACE_PERIOD_S, ContainerPath
+from iarnet.models.devices import DeviceGrant, DeviceNeeds, is_grantable_amount
 from iarnet.models.instance import PortBinding
 from iarnet.models.resources import MIB, Resources
 from iarnet.models.task_files import INPUT_DIR_VARIABLE, OUTPUT_DIR_VARIABLE, ResolvedInput, TaskInput
@@ -45,6 +46,13 @@ class TaskResources(Value):
     storage_bytes: _Amount = 0
     gpu_millis: _Amount = 0
 
+    @field_validator("gpu_millis")
+    @classmethod
+    def _require_grantable_amount(cls, millis: int) -> int:
+        if not is_grantable_amount(millis):
+            raise ValueError("must be a share of one GPU, or a whole number of GPUs")
+        return millis
+
     def to_resources(self) -> Resources:
         """Return the amounts for placement and the ledger."""
         return Resources(**dict(self))
@@ -60,6 +68,7 @@ class TaskSpec(Value):
         secrets: Environment variables whose values are stored secrets, as variable name to secret name.
         vm: Options of a virtual machine.
         ports: The ports of a virtual machine to publish. The attempt shows their host ports.
+        devices: Which GPUs it accepts, and the other devices that it needs.
         timeout_s: Limit on the run time of each attempt. Zero means none, and null selects `tasks.timeout`.
         retries: How often a failed attempt is repeated.
         priority: Higher priorities start first.
@@ -82,6 +91,7 @@ class TaskSpec(Value):
     vm: VmOptions = VmOptions()
     ports: tuple[ForwardedPort, ...] = Field(default=(), max_length=32)
     resources: TaskResources = TaskResources()
+    devices: DeviceNeeds = DeviceNeeds()
     placement: PlacementConstraints = PlacementConstraints()
     timeout_s: Annotated[float, Field(ge=0, le=MAX_TIMEOUT_S), STRICT_NUMBER] | None = None
     stop_grace_period_s: Annotated[float, Field(ge=0, le=120), STRICT_NUMBER] = DEFAULT_STOP_GRACE_PERIOD_S
@@ -107,6 +117,10 @@ class TaskSpec(Value):
         for name in _INAPPLICABLE_FIELDS[self.type]:
             if getattr(self, name) != TaskSpec.model_fields[name].default:
                 raise ValueError(f"{name} does not apply to a task of type {self.type}")
+        if self.type != "container" and (self.resources.gpu_millis or self.devices):
+            raise ValueError(f"a task of type {self.type} cannot use GPUs or other devices; run it as a container")
+        if (self.devices.gpu_models or self.devices.gpu_memory_bytes) and not self.resources.gpu_millis:
+            raise ValueError("a GPU model or GPU memory is required, but no GPU is requested")
         if self.type == "vm" and not self.command and (self.env or self.secrets):
             raise ValueError("env and secrets are passed to the command, and this virtual machine has none")
         fixed = [port.host_port for port in self.ports if port.host_port]
@@ -171,6 +185,7 @@ class TaskAttempt(Value):
     `outcome` is stored as soon as it is decided, before the instance is stopped or removed. With `is_retained`, the
     instance stays until the task is removed. `deployed_at` is stored before the instance is requested, so an attempt
     without it has not run. `ports` are published on the provider's host while the attempt runs.
+    `devices` are those that it was granted.
     """
 
     number: int
@@ -186,6 +201,7 @@ class TaskAttempt(Value):
     outputs: TaskOutputs | None = None
     is_retained: bool = False
     ports: tuple[PortBinding, ...] = ()
+    devices: tuple[DeviceGrant, ...] = ()
 
 
 class Task(Value):

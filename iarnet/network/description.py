@@ -86,6 +86,7 @@ async def describe_node(
             ),
             active_allocations=allocations,
         ),
+        supported_models=settings.agent.supported_models,
         providers=_advertise_providers(offered, address, previous, settings) if allow_remote_access else (),
     )
 

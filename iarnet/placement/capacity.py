@@ -7,8 +7,10 @@ A cluster counts requests instead of usage, also for CPU, and each instance must
 
 from collections.abc import Sequence
 
+from iarnet.models.devices import NO_DEVICE_NEEDS, DeviceNeeds
 from iarnet.models.provider import ProviderState
 from iarnet.models.resources import Capacity, MachineCapacity, ProviderLimits, Resources
+from iarnet.placement.devices import grant_devices
 
 MACHINE_RESOURCES = ("memory_bytes", "gpu_millis", "cpu_millis")
 """The resources that an instance gets from a single machine of a cluster."""
@@ -92,9 +94,15 @@ def count_fitting_instances(instance: Resources, machines: Sequence[Resources]) 
     return sum(min((getattr(free, k) // amount for k, amount in needs), default=_UNBOUNDED) for free in machines)
 
 
-def add_reservation(state: ProviderState, instances: Sequence[Resources]) -> ProviderState:
-    """Return the state after reserving instances. In a cluster, each takes the emptiest machine on which it fits."""
-    for instance in instances:
+def add_reservation(
+    state: ProviderState, instances: Sequence[Resources], needs: DeviceNeeds = NO_DEVICE_NEEDS
+) -> ProviderState:
+    """Return the state after reserving instances, each of which gets the devices that the ledger would pick.
+
+    In a cluster, each takes the emptiest machine on which it fits.
+    """
+    for instance in sorted(instances, key=lambda each: -each.gpu_millis):
+        state = grant_devices(state, instance.gpu_millis, needs)
         machines, free = list(state.capacity.machines), list_free_per_machine(state)
         if fitting := [n for n, each in enumerate(free) if count_fitting_instances(instance, [each])]:
             index = max(fitting, key=lambda n: free[n].memory_bytes)

@@ -13,6 +13,7 @@ from iarnet.placement.capacity import (
     free_resources,
     list_free_per_machine,
 )
+from iarnet.placement.devices import describe_device_shortage
 from iarnet.placement.pools import filter_by_pool
 
 PlacementFilter = Callable[[Sequence[PlacementDemand], ProviderState], str | None]
@@ -131,7 +132,7 @@ def filter_by_trust(demands: Sequence[PlacementDemand], state: ProviderState) ->
 
 
 def filter_by_resources(demands: Sequence[PlacementDemand], state: ProviderState) -> str | None:
-    """Reject a provider with too little free memory, storage or GPU, or whose CPU limit would be exceeded.
+    """Reject a provider with too little free memory, storage or devices, or whose CPU limit would be exceeded.
 
     Without a limit, CPU is only scored, unless one instance requests more cores than the provider has. A cluster is
     also rejected if its free resources suffice only in sum.
@@ -141,8 +142,10 @@ def filter_by_resources(demands: Sequence[PlacementDemand], state: ProviderState
         if demand.resources.cpu_millis > cores and "cpu_millis" not in state.capacity.unknown:
             requested = demand.resources.cpu_millis
             return f"{demand.component} requests {requested / 1000:g} cores, provider has {cores / 1000:g}"
-    shortages = (_describe_shortage(kind, demands, state) for kind in enforced_resources(state))
-    return "; ".join(filter(None, shortages)) or _describe_fragmentation(demands, state)
+    shortages = {kind: _describe_shortage(kind, demands, state) for kind in enforced_resources(state)}
+    if device_shortage := describe_device_shortage(demands, state):
+        shortages["gpu_millis"] = device_shortage  # it is more specific than the sum
+    return "; ".join(filter(None, shortages.values())) or _describe_fragmentation(demands, state)
 
 
 def find_unfitting_demand(demands: Sequence[PlacementDemand], state: ProviderState) -> PlacementDemand | None:

@@ -247,4 +247,4 @@ def _row_to_lease(row: Row[Any]) -> Lease:
 
 
 def _lease_to_row(lease: Lease) -> dict[str, Any]:
-    return lease.model_dump(exclude={"resources"}) | lease.resources.model_dump()
+    return lease.model_dump(exclude={"resources", "device_needs", "devices"}) | lease.resources.model_dump()

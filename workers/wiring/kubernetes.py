@@ -68,7 +68,8 @@ class NodeClusters:
         from iarnet.providers.kubernetes.provider import KubernetesProvider
 
         def construct(info: ProviderInfo, client: "KubernetesClient", options: KubernetesOptions) -> Provider:
-            located = info.model_copy(update={"region": self.settings.agent.region})
+            agent = self.settings.agent
+            located = info.model_copy(update={"region": agent.region, "supported_models": agent.supported_models})
             registries = create_registry_client(self.settings, self.secrets)
             images = ClusterImages(info.id, registries, options.registry or self.settings.builds.registry)
             return KubernetesProvider(

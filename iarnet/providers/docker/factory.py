@@ -46,6 +46,8 @@ class DockerOptions:
     """Finds the stored credentials of registries."""
     region: str = ""
     """The node's region, which placement constraints can require."""
+    supported_models: tuple[str, ...] = ()
+    """The AI models that the node can serve."""
     local_labels: Mapping[str, str] = field(default_factory=dict)
     """Labels of the local engine."""
 
@@ -116,7 +118,9 @@ class DockerProviderFactory:
         self, info: ProviderInfo, connection: DockerEngineConnection, gateway_image: GatewayImage | None = None
     ) -> DockerProvider:
         return (MachineProvider if info.type == "vm" else DockerProvider)(
-            info.model_copy(update={"region": self._options.region}),
+            info.model_copy(
+                update={"region": self._options.region, "supported_models": self._options.supported_models}
+            ),
             connection,
             owner=self._owner,
             secrets=self._secrets,

@@ -131,6 +131,8 @@ def _describe_provider(
         region=_clean_text(peer.info.region),
         trusted_with_secrets=is_trusted,
         peer_limit=_get_limit(provider),
+        peer_device_limits=provider.device_share,
+        supported_models=peer.info.supported_models,
         architecture=_clean_text(provider.architecture),
         labels={_clean_text(key): _clean_text(value) for key, value in provider.labels.items()},
         capabilities=provider.capabilities,
