@@ -4,10 +4,11 @@ from typing import Annotated, Literal
 
 from pydantic import Field, StringConstraints
 
-from iarnet.models.base import ComponentName, Value
+from iarnet.models.base import STRICT_NUMBER, ComponentName, Value
 from iarnet.models.container import ContainerFile, ContainerOptions, HostName
 from iarnet.models.listen_address import HostIp
 from iarnet.models.resources import MIB, Resources
+from iarnet.models.scheduling import MAX_PRICE, FailureDomain, PolicyName
 
 ComponentKind = Literal["web", "api", "worker", "database", "cache", "queue", "job", "static"]
 EnvName = Annotated[str, StringConstraints(pattern=r"^[A-Za-z_][A-Za-z0-9_.-]*$", max_length=256)]
@@ -178,17 +179,35 @@ _PlacementText = Annotated[str, StringConstraints(pattern=r"^[^\x00-\x1f\x7f]+$"
 
 
 class PlacementConstraints(Value):
-    """Restrictions on where a component runs. An empty field restricts nothing.
+    """Restrictions and preferences for where a workload runs. An empty field restricts nothing.
 
-    A provider must be one of `providers`, be in one of `regions` and in the `pool`, and have all `labels`. `spread`
-    distributes the replicas evenly over the nodes of the eligible providers.
+    A provider must be one of `providers`, be in one of `regions` and in the `pool`, and have all `labels`.
+
+    Attributes:
+        spread: Distribute the replicas, or the tasks of an array, evenly over failure domains. True means `node`.
+        policy: Replaces the node's policy.
+        max_price: The most that one instance may cost per hour. Without `policy`, the lowest quote wins.
+        affinity: Prefer providers with these labels (`KEY=VALUE`), and nodes that run these workloads (the name or
+            ID of a task, `APP` or `APP/COMPONENT`).
+        anti_affinity: Never use providers with these labels, or nodes that run these workloads.
+        data: Prefer providers that have these datasets or volumes (`APP/VOLUME`).
     """
 
     providers: tuple[_PlacementText, ...] = Field(default=(), max_length=64)
     regions: tuple[_PlacementText, ...] = Field(default=(), max_length=64)
     labels: dict[_PlacementText, _PlacementText] = Field(default={}, max_length=32)
     pool: ComponentName | None = None
-    spread: bool = False
+    spread: bool | FailureDomain = False
+    policy: PolicyName | None = None
+    max_price: Annotated[float, Field(ge=0, le=MAX_PRICE), STRICT_NUMBER] | None = None
+    affinity: tuple[_PlacementText, ...] = Field(default=(), max_length=32)
+    anti_affinity: tuple[_PlacementText, ...] = Field(default=(), max_length=32)
+    data: tuple[_PlacementText, ...] = Field(default=(), max_length=32)
+
+    @property
+    def spread_domain(self) -> FailureDomain | None:
+        """The kind of failure domain to spread over, if any."""
+        return "node" if self.spread is True else self.spread or None
 
 
 class Component(Value):

@@ -13,6 +13,8 @@ class PlacementDemand(Value):
     Attributes:
         resources: What each replica needs.
         devices: Which GPUs and other devices each replica needs.
+        names: What the affinity terms of workloads call it.
+        array: For an element of an array that is to be spread, the one of its `names` that all elements share.
         architectures: The CPU architectures for which its image exists; empty if unknown.
         container_options: The fields of `ContainerOptions` that it sets.
         peer_refusal: What it asks for that no peer allows, if anything.
@@ -28,6 +30,8 @@ class PlacementDemand(Value):
     resources: Resources
     devices: DeviceNeeds = DeviceNeeds()
     replicas: int = 1
+    names: tuple[str, ...] = ()
+    array: str = ""
     workload: WorkloadType = "container"
     needs_disk_limit: bool = False
     needs_task_files: bool = False
@@ -49,19 +53,20 @@ class PlacementDemand(Value):
 
     @property
     def is_spread(self) -> bool:
-        """Whether it has several replicas that are to run on different nodes."""
-        return self.constraints.spread and self.replicas > 1
+        """Whether it has several replicas that are to run in different failure domains."""
+        return bool(self.constraints.spread) and self.replicas > 1
 
 
 class ProviderScore(Value):
     """A provider's score. `total` is the sum of `parts`, which maps each scorer to its weighted value.
 
-    Values range from 0 to 1 before weighting.
+    Values range from 0 to 1 before weighting. `quote` is the provider's price per hour for all that was ranked.
     """
 
     provider_id: str
     total: float
     parts: dict[str, float]
+    quote: float = 0.0
 
 
 class ProviderRejection(Value):
@@ -84,7 +89,7 @@ class ProviderAssignment(Value):
     """The providers chosen for a component, with all scores and rejections.
 
     `provider_id` runs the first replica. `replica_providers` has the provider of each replica, and is empty if they
-    all run on `provider_id`.
+    all run on `provider_id`. `quote` is the price of all its replicas per hour.
     """
 
     component: ComponentName
@@ -93,6 +98,7 @@ class ProviderAssignment(Value):
     scores: tuple[ProviderScore, ...] = ()
     rejections: tuple[ProviderRejection, ...] = ()
     reason: str = ""
+    quote: float = 0.0
 
     @property
     def provider_ids(self) -> tuple[str, ...]:
@@ -107,7 +113,7 @@ class Placement(Value):
     """
 
     assignments: tuple[ProviderAssignment, ...] = ()
-    policy: str = "fit"
+    policy: str = "default"
     borrowed: tuple[str, ...] = ()
 
     @property

@@ -8,6 +8,7 @@ from iarnet.models.base import Timestamp, Value, require_number
 from iarnet.models.devices import DeviceGrant
 from iarnet.models.instance import Instance
 from iarnet.models.resources import Capacity, ProviderLimits, Resources
+from iarnet.models.scheduling import ProviderAttributes
 from iarnet.models.sharing import split_remote_id
 from iarnet.models.workload import WorkloadType
 
@@ -91,6 +92,8 @@ class ProviderInfo(Value):
         node_id: For a peer's provider, the ID of that peer. Empty otherwise.
         remote_id: For a peer's provider, its ID on that peer. Empty otherwise.
         region: The region of the node that owns it, if one is configured.
+        datacenter: The datacenter of that node.
+        attributes: What its owner declares for the placement policies.
         trusted_with_secrets: Whether instances that use secrets may run on it.
         peer_limit: For a peer's provider, the most that its owner lets this node reserve while it is idle.
         peer_device_limits: For a peer's provider, how many devices of each kind but `gpu` its owner lends this node.
@@ -108,6 +111,8 @@ class ProviderInfo(Value):
     node_id: str = ""
     remote_id: str = ""
     region: str = ""
+    datacenter: str = ""
+    attributes: ProviderAttributes = ProviderAttributes()
     trusted_with_secrets: bool = True
     peer_limit: Resources | None = None
     peer_device_limits: dict[str, int] = {}
@@ -125,6 +130,11 @@ class ProviderInfo(Value):
     def node_name(self) -> str:
         """The name of the node that owns it, for display. A peer's provider is named `{remote_id} on {node}`."""
         return self.name.removeprefix(f"{self.remote_id} on ") if self.node_id else self.home
+
+    @property
+    def node_key(self) -> str:
+        """Equal for the providers that fail together: those of one peer, or of one of this node's machines."""
+        return self.node_id or self.ledger_key
 
     @property
     def runs_containers(self) -> bool:
@@ -236,6 +246,9 @@ class ProviderState(Value):
     the leases, and `managed_usage` the measured usage of the instances that IARNet manages, on all providers with its
     `ledger_key`. With `is_advertised`, the state comes from gossip: the provider is a peer's, this node has nothing
     on it, and nothing monitors it. `pools` names the pools that contain it.
+
+    `peer_usage` is set only while the queue plans a peer's provider by its limit. It is the part of that limit that
+    others were last reported to use.
     """
 
     info: ProviderInfo
@@ -245,6 +258,7 @@ class ProviderState(Value):
     reserved: Resources = Resources()
     granted: tuple[DeviceGrant, ...] = ()
     managed_usage: Resources = Resources()
+    peer_usage: Resources = Resources()
     health: ProviderHealth
     seen_at: Timestamp
     is_advertised: bool = False

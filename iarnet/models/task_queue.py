@@ -6,6 +6,7 @@ from iarnet.models.base import Value
 from iarnet.models.lease import Lease
 from iarnet.models.provider import ProviderState
 from iarnet.models.resources import Resources
+from iarnet.models.scheduling import PlacementContext
 from iarnet.models.task import Task
 
 
@@ -27,6 +28,7 @@ class QueueSnapshot(Value):
         max_concurrent: The most tasks that may be active.
         refusals: What providers have refused, and have not had room for since.
         borrowed: The ledger's entries for the tasks of other nodes that have not exited.
+        context: The node's policy, and what else the choice of a provider depends on.
     """
 
     queued: tuple[Task, ...] = ()
@@ -35,3 +37,4 @@ class QueueSnapshot(Value):
     max_concurrent: int
     refusals: tuple[ProviderRefusal, ...] = ()
     borrowed: tuple[Lease, ...] = ()
+    context: PlacementContext = PlacementContext()

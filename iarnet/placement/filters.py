@@ -6,6 +6,7 @@ from iarnet.models.image import can_execute
 from iarnet.models.placement import PlacementDemand, ProviderRejection
 from iarnet.models.provider import ProviderState
 from iarnet.models.resources import GIB, MIB, Resources
+from iarnet.placement.affinity import matches_term
 from iarnet.placement.capacity import (
     MACHINE_RESOURCES,
     count_fitting_instances,
@@ -61,8 +62,11 @@ def filter_by_region(demands: Sequence[PlacementDemand], state: ProviderState) -
 
 
 def filter_by_labels(demands: Sequence[PlacementDemand], state: ProviderState) -> str | None:
-    """Reject a provider that lacks a required label."""
+    """Reject a provider that lacks a required label, or has one that a component avoids."""
     for demand in demands:
+        for term in demand.constraints.anti_affinity:
+            if matches_term(term, state.info, {}):
+                return f"{demand.component} avoids label {term}"
         for key, value in demand.constraints.labels.items():
             if state.info.labels.get(key) != value:
                 return (
@@ -128,6 +132,15 @@ def filter_by_trust(demands: Sequence[PlacementDemand], state: ProviderState) ->
                 f"{demand.component} uses secrets, and the provider's node is not trusted with them (run `iarnet "
                 f"network trust {state.info.node_id}`)"
             )
+    return None
+
+
+def filter_by_price(demands: Sequence[PlacementDemand], state: ProviderState) -> str | None:
+    """Reject a provider whose quote for one instance exceeds a component's maximum price."""
+    for demand in demands:
+        limit = demand.constraints.max_price
+        if limit is not None and (quote := state.info.attributes.quote(demand.resources)) > limit:
+            return f"{demand.component} pays at most {limit:g} per hour, provider quotes {quote:g}"
     return None
 
 
@@ -236,9 +249,19 @@ PLACEMENT_FILTERS: tuple[tuple[str, PlacementFilter], ...] = (
     ("architecture", filter_by_architecture),
     ("owner", filter_by_owner),
     ("secrets", filter_by_trust),
+    ("price", filter_by_price),
     # Last, so that a provider that is rejected for its resources is known to pass all other filters.
     ("resources", filter_by_resources),
 )
+CAPACITY_FILTERS = ("resources",)
+"""The filters whose result depends on what is reserved. `Placer` evaluates the others only once."""
+
+_FIXED_FILTERS = tuple(rule for name, rule in PLACEMENT_FILTERS if name not in CAPACITY_FILTERS)
+
+
+def passes_fixed_filters(demands: Sequence[PlacementDemand], state: ProviderState) -> bool:
+    """Return whether a provider passes all filters but the `CAPACITY_FILTERS`."""
+    return not any(rule(demands, state) for rule in _FIXED_FILTERS)
 
 
 def find_provider_rejection(demands: Sequence[PlacementDemand], state: ProviderState) -> ProviderRejection | None:

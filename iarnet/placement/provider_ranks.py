@@ -1,13 +1,16 @@
 """Ranking of the providers for components that are to run on the same one."""
 
-from collections.abc import Collection, Mapping, Sequence
+from collections import Counter
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
 from iarnet.models.placement import PlacementDemand, ProviderAssignment, ProviderRejection, ProviderScore
 from iarnet.models.provider import ProviderState
-from iarnet.placement.filters import PLACEMENT_FILTERS, find_provider_rejection
-from iarnet.placement.scorers import score_provider
-from iarnet.providers.base import LOCAL_CLUSTER_ID
+from iarnet.models.scheduling import PlacementContext, PolicyName
+from iarnet.placement.affinity import find_avoided_workload, get_failure_domain
+from iarnet.placement.candidates import Candidate, Request, build_candidates
+from iarnet.placement.filters import CAPACITY_FILTERS, PLACEMENT_FILTERS, find_provider_rejection
+from iarnet.placement.policies import Rating
 
 MAX_EXPLAINED_PROVIDERS = 10
 """How many scores and rejections are kept, so that a plan does not grow with the network."""
@@ -17,10 +20,11 @@ _FILTER_POSITIONS = {name: position for position, (name, _) in enumerate(PLACEME
 
 @dataclass(frozen=True)
 class Ranking:
-    """The eligible providers, best first, and the reasons against the others."""
+    """The eligible providers, best first by `policy`, and the reasons against the others."""
 
     scores: tuple[ProviderScore, ...]
     rejections: tuple[ProviderRejection, ...]
+    policy: PolicyName
 
     @property
     def eligible(self) -> list[str]:
@@ -52,31 +56,60 @@ class Ranking:
 def rank_providers(
     demands: Sequence[PlacementDemand],
     states: Collection[ProviderState],
-    policy: str,
+    context: PlacementContext = PlacementContext(),
     *,
     preferred: Sequence[Collection[str]] = (),
     obstacles: Mapping[str, str] | None = None,
 ) -> Ranking:
-    """Filter and score the providers. The node's own cluster comes after `preferred`, and before better scores.
+    """Filter the providers, and order them by `preferred`, then by spreading, and then by the policy.
 
     Args:
         demands: What has to fit on one provider.
         states: The candidates.
-        policy: The name of the scorers' weights.
+        context: The node's policy, which a demand may override, and what else is known.
         preferred: Sets of provider IDs that take precedence over the scores, the strongest first.
         obstacles: For each provider that could not exchange traffic with the rest of the application, the reason.
     """
-    scores: list[ProviderScore] = []
+    pairs = [(candidate, candidate.state) for candidate in build_candidates(states, context).values()]
+    return rank_candidates(Request(demands, context), pairs, preferred, obstacles)
+
+
+def rank_candidates(
+    request: Request,
+    pairs: Sequence[tuple[Candidate, ProviderState]],
+    preferred: Sequence[Collection[str]] = (),
+    obstacles: Mapping[str, str] | None = None,
+) -> Ranking:
+    """Rank like `rank_providers`. Each candidate comes with its current state."""
+    eligible: list[Candidate] = []
     rejections: list[ProviderRejection] = []
-    for state in states:
-        rejection = find_provider_rejection(demands, state)
-        obstacle = (obstacles or {}).get(state.info.id)
-        if obstacle and (rejection is None or rejection.filter == "resources"):
-            rejection = ProviderRejection(provider_id=state.info.id, filter="tunnels", reason=obstacle)
+    for candidate, state in pairs:
+        rejection = find_provider_rejection(request.demands, state)
+        if rejection is None or rejection.filter in CAPACITY_FILTERS:
+            if reason := (obstacles or {}).get(candidate.id):
+                rejection = ProviderRejection(provider_id=candidate.id, filter="tunnels", reason=reason)
+            elif reason := find_avoided_workload(request.demands, candidate.neighbors):
+                rejection = ProviderRejection(provider_id=candidate.id, filter="anti-affinity", reason=reason)
         if rejection:
             rejections.append(rejection)
         else:
-            scores.append(score_provider(demands, state, policy))
-    tiers = (*preferred, {LOCAL_CLUSTER_ID})
-    scores.sort(key=lambda s: ([s.provider_id not in ids for ids in tiers], -s.total, s.provider_id))
-    return Ranking(tuple(scores), tuple(rejections))
+            eligible.append(candidate)
+    rating, level = Rating(request), request.demands[0].constraints.spread_domain
+    elements = count_array_elements(request, (candidate for candidate, _ in pairs))
+    eligible.sort(
+        key=lambda c: (
+            [c.id not in ids for ids in preferred],
+            elements[get_failure_domain(c.info, level)],
+            rating.build_sort_key(c),
+        )
+    )
+    return Ranking(tuple(map(rating.explain, eligible)), tuple(rejections), request.policy)
+
+
+def count_array_elements(request: Request, candidates: Iterable[Candidate]) -> Counter[str]:
+    """Count the running elements of a request's array by failure domain, if the array is to be spread."""
+    demand, elements = request.demands[0], Counter[str]()
+    if demand.array and (level := demand.constraints.spread_domain):
+        for candidate in {candidate.node: candidate for candidate in candidates}.values():
+            elements[get_failure_domain(candidate.info, level)] += candidate.neighbors[demand.array]
+    return elements

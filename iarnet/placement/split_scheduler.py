@@ -5,18 +5,15 @@ from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass
 
 from iarnet.models.placement import PlacementDemand, ProviderAssignment
-from iarnet.models.provider import ProviderInfo, ProviderState
+from iarnet.models.provider import ProviderState
+from iarnet.models.scheduling import PlacementContext
+from iarnet.placement.affinity import add_workloads, get_failure_domain
 from iarnet.placement.capacity import add_reservation
 from iarnet.placement.failure import build_placement_error
-from iarnet.placement.filters import find_provider_rejection, sum_resources
+from iarnet.placement.filters import sum_resources
 from iarnet.placement.provider_ranks import Ranking, rank_providers
 
 NO_TUNNELS = "provider has no tunnels to the rest of the application"
-
-
-def get_failure_domain(info: ProviderInfo) -> str:
-    """Return a provider's failure domain: the peer that owns it, or itself if it belongs to this node."""
-    return info.node_id or info.id
 
 
 @dataclass(frozen=True, eq=False)
@@ -42,9 +39,15 @@ class SplitScheduler:
     `preferred` are the providers that the application already uses.
     """
 
-    def __init__(self, states: Sequence[ProviderState], policy: str, app: str, preferred: Collection[str]) -> None:
+    def __init__(
+        self,
+        states: Sequence[ProviderState],
+        context: PlacementContext,
+        app: str,
+        preferred: Collection[str],
+    ) -> None:
         self._states = {state.info.id: state for state in states}
-        self._policy = policy
+        self._context = context
         self._app = app
         self._preferred = preferred
         self._obstacles = {
@@ -70,13 +73,15 @@ class SplitScheduler:
         """Check a provider where the unit runs. A shortage there evicts only what needs more than it has."""
         if provider_id not in self._states or provider_id in self._obstacles:
             return False
-        rejection = find_provider_rejection(unit.demands, self._states[provider_id])
-        return rejection is None or (rejection.filter == "resources" and not any(d.has_grown for d in unit.demands))
+        rejecting = rank_providers(unit.demands, [self._states[provider_id]], self._context).rejections
+        return not rejecting or (rejecting[0].filter == "resources" and not any(d.has_grown for d in unit.demands))
 
     def _spread(self, pending: list[_Unit]) -> None:
-        """Give each replica to a node with the fewest so far, preferring a replica that already runs there."""
+        """Give each replica to a domain with the fewest so far, preferring a replica that already runs there."""
+        demand = pending[0].demands[0]
         while pending:
-            load = Counter(self._get_node(id) for id in self._list_providers(pending[0].component))
+            used = self._list_providers(demand.component)
+            load, nodes = Counter(self._get_domain(id, demand) for id in used), Counter(map(self._get_node, used))
             eligible = self._rank(pending[:1]).eligible
             # A replica with a surplus instance has a choice, so the others go first.
             by_choice = sorted(pending, key=lambda u: len(u.current))
@@ -86,7 +91,9 @@ class SplitScheduler:
             options += [(movable, id) for id in eligible]
             if not options:
                 raise build_placement_error(movable.demands, self._rank([movable]), self._states.values(), self._app)
-            unit, provider_id = min(options, key=lambda option: load[self._get_node(option[1])])
+            unit, provider_id = min(
+                options, key=lambda o: (load[self._get_domain(o[1], demand)], nodes[self._get_node(o[1])])
+            )
             self._assign(unit, provider_id)
             pending.remove(unit)
 
@@ -113,18 +120,22 @@ class SplitScheduler:
         self._chosen[unit] = provider_id
         instances = [demand.resources for demand in unit.demands for _ in range(demand.replicas)]
         self._states[provider_id] = add_reservation(self._states[provider_id], instances)
+        self._context = add_workloads(self._context, [(self._get_node(provider_id), d.names) for d in unit.demands])
 
     def _rank(self, units: Sequence[_Unit]) -> Ranking:
         return rank_providers(
             [demand for unit in units for demand in unit.demands],
             self._states.values(),
-            self._policy,
+            self._context,
             preferred=(set(self._list_providers(units[0].component)), set(self._chosen.values()), self._preferred),
             obstacles=self._obstacles,
         )
 
     def _get_node(self, provider_id: str) -> str:
         return get_failure_domain(self._states[provider_id].info)
+
+    def _get_domain(self, provider_id: str, demand: PlacementDemand) -> str:
+        return get_failure_domain(self._states[provider_id].info, demand.constraints.spread_domain)
 
     def _list_units(self, component: str) -> list[_Unit]:
         units = (u for u in self._chosen if any(d.component == component for d in u.demands))
@@ -136,7 +147,8 @@ class SplitScheduler:
     def _to_assignment(self, demand: PlacementDemand, group_size: int) -> ProviderAssignment:
         providers, ranking = self._list_providers(demand.component), self._rankings[demand.component]
         if demand.is_spread:
-            reason = f"{demand.replicas} replicas spread over {len(set(map(self._get_node, providers)))} node(s)"
+            domains = {self._get_domain(id, demand) for id in providers}
+            reason = f"{demand.replicas} replicas spread over {len(domains)} {demand.constraints.spread_domain}(s)"
         elif demand.pinned:
             reason = demand.pinned_because
         elif all(self._chosen[unit] in unit.current for unit in self._list_units(demand.component)):

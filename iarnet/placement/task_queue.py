@@ -11,11 +11,11 @@ from iarnet.models.quantity import format_milli_units, format_size
 from iarnet.models.resources import Capacity, Resources
 from iarnet.models.task import Task, TaskSpec
 from iarnet.models.task_queue import QueueSnapshot
-from iarnet.placement.capacity import add_reservation, group_by_ledger
+from iarnet.placement.capacity import allocatable_resources, group_by_ledger
 from iarnet.placement.filters import find_provider_rejection
+from iarnet.placement.placer import Booking, Placer
 from iarnet.placement.provider_ranks import Ranking, rank_providers
 
-_POLICY = "fit"
 _EXPLAINED_PROVIDERS = 3
 _BEHIND_OTHERS = "Waiting for capacity, behind tasks that have a higher priority or were submitted earlier."
 
@@ -57,7 +57,7 @@ def plan_dispatch(snapshot: QueueSnapshot) -> list[QueueDecision]:
     """
     max_concurrent, refusals = snapshot.max_concurrent, snapshot.refusals
     usable = [state for state in snapshot.providers if not state.info.adopted_origin_id]
-    states = {state.info.id: assume_peer_limit(state) for state in usable}
+    placer, bookings = Placer(map(assume_peer_limit, usable), snapshot.context), dict[str, Booking]()
     # A peer counts with its last reported share here: this node cannot drain what others hold.
     pools = group_by_ledger(usable)
     drained = {s.info.id: _without_tasks(s, pools[s.info.id], snapshot) for s in usable}
@@ -74,20 +74,22 @@ def plan_dispatch(snapshot: QueueSnapshot) -> list[QueueDecision]:
         if reason := reasons.get(key := demand.model_dump_json(), ""):
             decisions.append(QueueDecision(task.id, reason=reason))
             continue
-        ranking = rank_providers([demand], states.values(), _POLICY)
         refused = {r.provider_id: r.reason for r in refusals if r.resources.minus(demand.resources) == Resources()}
-        if chosen := next((id for id in ranking.eligible if id not in held and id not in refused), ""):
-            states |= {id: add_reservation(states[id], [demand.resources]) for id in pools[chosen]}
+        if booking := placer.place(demand, frozenset((*held, *refused)), name=task.id):
             slots -= task.needs_slot
-            decisions.append(QueueDecision(task.id, chosen))
+            bookings[task.id] = booking
+            decisions.append(QueueDecision(task.id))
             continue
         fitting = (id for id, state in drained.items() if not find_provider_rejection([demand], state))
         future = {sibling for id in fitting for sibling in pools[id]}
-        reason = _BEHIND_OTHERS if future and future <= held else _explain_wait(ranking, refused)
+        reason = _BEHIND_OTHERS if future and future <= held else _explain_wait(placer.rank(demand), refused)
         reasons[key] = _BEHIND_OTHERS if future else reason
         held |= future
         decisions.append(QueueDecision(task.id, reason=reason, awaited=frozenset(future)))
-    return decisions
+    placer.improve()
+    return [
+        d._replace(provider_id=bookings[d.task_id].provider_id) if d.task_id in bookings else d for d in decisions
+    ]
 
 
 def assume_peer_limit(state: ProviderState) -> ProviderState:
@@ -98,14 +100,15 @@ def assume_peer_limit(state: ProviderState) -> ProviderState:
     if (limit := state.info.peer_limit) is None:
         return state
     capacity = Capacity(total=limit, used=Resources(), available=limit)
-    return state.model_copy(update={"capacity": capacity, "managed_usage": Resources()})
+    peer_usage = limit.minus(allocatable_resources(state))
+    return state.model_copy(update={"capacity": capacity, "managed_usage": Resources(), "peer_usage": peer_usage})
 
 
 def require_possible_fit(spec: TaskSpec, providers: Sequence[ProviderState]) -> None:
     """Raise `InsufficientCapacity` with the nearest fit if no provider could run a task even if it were idle."""
     demand = build_task_demand(spec)
     idle = [_make_idle(assume_peer_limit(state)) for state in providers if not state.info.adopted_origin_id]
-    ranking = rank_providers([demand], idle, _POLICY)
+    ranking = rank_providers([demand], idle)
     if ranking.scores:
         return
     subject = f"Task {spec.name}" if spec.name else "The task"

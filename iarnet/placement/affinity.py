@@ -1,0 +1,39 @@
+"""Affinity terms and failure domains. A term is a provider's label, as `KEY=VALUE`, or the name of a workload."""
+
+from collections.abc import Iterable, Mapping, Sequence
+
+from iarnet.models.placement import PlacementDemand
+from iarnet.models.provider import ProviderInfo
+from iarnet.models.scheduling import FailureDomain, PlacementContext
+
+
+def matches_term(term: str, info: ProviderInfo, neighbors: Mapping[str, int]) -> bool:
+    """Return whether a provider has a label, or its node a workload. `neighbors` counts that node's workloads."""
+    key, is_label, value = term.partition("=")
+    return info.labels.get(key) == value if is_label else neighbors.get(term, 0) > 0
+
+
+def find_avoided_workload(demands: Sequence[PlacementDemand], neighbors: Mapping[str, int]) -> str | None:
+    """Return why the demands must not share a node with its workloads or with each other, or None if they may."""
+    for demand in demands:
+        for term in demand.constraints.anti_affinity:
+            if neighbors.get(term):
+                return f"{demand.component} avoids {term}, which runs on the provider's node"
+            if sum(other.replicas for other in demands if term in other.names) > (term in demand.names):
+                return f"{demand.component} avoids {term}, so they need different nodes"
+    return None
+
+
+def get_failure_domain(info: ProviderInfo, level: FailureDomain | None = None) -> str:
+    """Return a key that is equal for the providers of one node (the default), datacenter or region."""
+    if level == "region":
+        return info.region
+    return f"{info.region}\n{info.datacenter}" if level == "datacenter" else info.node_key
+
+
+def add_workloads(context: PlacementContext, instances: Iterable[tuple[str, Sequence[str]]]) -> PlacementContext:
+    """Return the context with further instances, each given as its `ProviderInfo.node_key` and its names."""
+    workloads = {node: list(names) for node, names in context.workloads.items()}
+    for node, names in instances:
+        workloads.setdefault(node, []).extend(names)
+    return context.model_copy(update={"workloads": {node: tuple(names) for node, names in workloads.items()}})
