@@ -21,7 +21,7 @@ _RPC_TIMEOUT = timedelta(seconds=30)
 # out are repeated faster than they complete. In return, a crash can delay a task's next step by this long.
 _WORKFLOW_TASK_TIMEOUT = timedelta(seconds=30)
 # Each takes a request with the row's `id`, and the signal `changed`.
-_WORKFLOW_TYPES: dict[TaskKind, str] = {"task": "RunTask", "claim": "GpuClaim"}
+_WORKFLOW_TYPES: dict[TaskKind, str] = {"task": "RunTask", "claim": "GpuClaim", "allocation": "RunTask"}
 
 
 class TemporalTaskWorkflows:
@@ -58,7 +58,7 @@ class TemporalTaskWorkflows:
 
     async def list_open(self) -> set[str]:
         """Query Temporal's visibility store."""
-        types = ", ".join(f'"{name}"' for name in _WORKFLOW_TYPES.values())
+        types = ", ".join(f'"{name}"' for name in sorted({*_WORKFLOW_TYPES.values()}))
         query = f'ExecutionStatus = "Running" AND WorkflowType IN ({types})'
         try:
             return {run.id async for run in self._client.list_workflows(query, rpc_timeout=_RPC_TIMEOUT)}

@@ -23,6 +23,7 @@ from api.openapi.schema import tighten_openapi_schema
 from api.permissions import deny_if_undeclared, list_public_paths
 from api.routes import (
     adoptions,
+    allocations,
     app_analysis,
     apps,
     ca,
@@ -91,6 +92,7 @@ TAGS = [
     {"name": "volumes", "description": "Volumes and the providers that hold them"},
     {"name": "communication", "description": "Gateway endpoints, routes and domains"},
     {"name": "providers", "description": "Providers that run instances"},
+    {"name": "allocations", "description": "Capacity that is held without an instance"},
     {"name": "pools", "description": "Named sets of nodes and providers, with their summed capacity"},
     {"name": "usage", "description": "Current and past usage of applications and providers"},
     {"name": "network", "description": "Membership, join tokens, revocation and access lists"},
@@ -137,7 +139,7 @@ ROUTERS = (
     *(usage.router, status.router),
     *(host.router, compat_host.router, node_log.router),
     peers.router,
-    pools.router,
+    *(pools.router, allocations.router),
     task_templates.router,
     leases.router,
     tasks.router,

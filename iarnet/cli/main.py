@@ -13,6 +13,7 @@ from typer.main import get_command
 
 from iarnet.cli.commands import (
     adopt,
+    allocations,
     analyze,
     app_details,
     apps,
@@ -60,7 +61,7 @@ _EPILOG = "Global options: --json, --server, --token, --config, --data-dir. See 
 HELP_SECTIONS = {
     "Deploy": ("deploy", "import", "branches", "analyze", "plan", "export", "retry", "rollback", "cancel", "code"),
     "Manage applications": ("start", "stop", "restart", "scale", "exec", "delete", "env", "secrets", "volumes"),
-    "Tasks": ("run", "tasks"),
+    "Tasks": ("run", "tasks", "allocations"),
     "Inspect": ("apps", "status", "usage", "top", "logs", "events", "why", "replay"),
     "Traffic": ("domains", "routes", "endpoints", "ca"),
     "Node and providers": (
@@ -232,7 +233,7 @@ def _build_app() -> typer.Typer:
     root.command("run", cls=PlainHelpCommand, context_settings=options_first, epilog=_EPILOG)(run.run_task)
     for group in (
         _build_tasks_group(),
-        _build_pools_group(),
+        *(_build_allocations_group(), _build_pools_group()),
         _build_group(
             "apps",
             "List and describe applications.",
@@ -358,6 +359,18 @@ def _build_tasks_group() -> typer.Typer:
     )
     group.add_typer(templates, name="templates")
     return group
+
+
+def _build_allocations_group() -> typer.Typer:
+    return _build_group(
+        "allocations",
+        "List, reserve and release capacity.",
+        ls=allocations.list_allocations,
+        show=allocations.show_allocation,
+        create=allocations.create_allocation,
+        renew=allocations.renew_allocation,
+        release=allocations.release_allocation,
+    )
 
 
 def _build_pools_group() -> typer.Typer:

@@ -48,6 +48,7 @@ class WorkloadOptions:
     providers: Annotated[
         _Texts, typer.Option("--provider", metavar="ID", help="Run on one of these providers. Repeatable.")
     ] = None
+    allocation: Annotated[_Text, typer.Option(metavar="ID", help="Run in the capacity of this allocation.")] = None
     pool: Annotated[_Text, typer.Option(metavar="NAME", help="Run on a provider of this pool.")] = None
     regions: Annotated[
         _Texts, typer.Option("--region", metavar="NAME", help="Run in one of these regions. Repeatable.")
@@ -67,7 +68,7 @@ class WorkloadOptions:
         # One layer for each group of options.
         return merge_fields(
             {"name": self.name, "priority": self.priority, "placement": placement},
-            {"working_dir": self.workdir, "user": self.user},
+            {"allocation": self.allocation, "working_dir": self.workdir, "user": self.user},
             {"entrypoint": None if self.entrypoint is None else [self.entrypoint] if self.entrypoint else []},
             {"env": read_env_files(session, self.env_files or ()) | parse_assignments(self.env or (), "--env")},
             {"secrets": parse_assignments(self.secrets or (), "--secret")},

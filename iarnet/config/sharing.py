@@ -43,6 +43,12 @@ class SharingSettings(Value):
     build_context_bytes: SizeBytes = Field(
         default=GIB, gt=0, alias="build_context", description="maximum size of the context of a peer's build"
     )
+    max_allocation_s: float = Field(
+        default=3600.0,
+        ge=1,
+        le=365 * 86400,
+        description="seconds for which a peer's allocation, or its renewal, may hold capacity without an instance",
+    )
     abandon_after_s: float = Field(
         default=86400.0,
         ge=1,

@@ -22,6 +22,7 @@ HASHED_FIELDS: Mapping[str, tuple[str, ...]] = {
         "singleton",
         "workload",
         "task_files",
+        "allocation",
         "vm",
     ),
     "VmOptions": ("cloud_init", "boot_timeout_s"),

@@ -34,7 +34,8 @@ class InstanceSpec(Value):
     set only for a platform that replaces instances by itself, which must then never run two at the same time.
     With `task_files`, the instance has the directories of `TaskFiles`, which are staged before it is deployed.
     `workload` tells how to interpret `image` and `command`; only tasks are anything but containers. Every port of
-    a task is published, and the provider allocates the host ports that are not set.
+    a task is published, and the provider allocates the host ports that are not set. `allocation` tells a peer
+    from which of the borrower's allocations a task takes its resources.
     """
 
     name: str = Field(pattern=r"^[a-z0-9][a-z0-9-]{0,120}$")
@@ -66,6 +67,7 @@ class InstanceSpec(Value):
     singleton: bool = False
     workload: WorkloadType = "container"
     task_files: bool = False
+    allocation: str | None = Field(default=None, pattern=r"^[a-z0-9][a-z0-9-]{0,120}$")
     vm: VmOptions = VmOptions()
 
     @property

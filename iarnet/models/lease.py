@@ -1,5 +1,6 @@
 """Leases on a provider's resources."""
 
+from collections.abc import Iterable
 from typing import Literal
 
 from iarnet.models.base import Timestamp, Value
@@ -15,6 +16,9 @@ class Lease(Value):
 
     A `reserved` lease counts until `expires_at`, which is evaluated on read. An `active` lease counts until it is
     released. The ledger of the provider's owner picks `devices` from `resources.gpu_millis` and `device_needs`.
+
+    A lease with a `parent`, the ID of an allocation's lease, takes its resources and devices from that one. It counts
+    against the provider only once the parent has ended.
     """
 
     id: str
@@ -28,3 +32,10 @@ class Lease(Value):
     state: Literal["reserved", "active"]
     epoch: int = 0
     expires_at: Timestamp | None = None
+    parent: str | None = None
+
+
+def select_counted(leases: Iterable[Lease]) -> list[Lease]:
+    """Return the unexpired leases that count against their provider: all whose parent is not among them."""
+    found = {lease.id: lease for lease in leases}
+    return [lease for lease in found.values() if lease.parent not in found]

@@ -8,6 +8,7 @@ import re
 from collections.abc import Collection, Iterator
 from typing import NamedTuple
 
+from iarnet.models.allocation import is_allocation_name
 from iarnet.models.base import Value
 from iarnet.models.component import UNPRIVILEGED_CAPABILITIES, Component, HealthCheck, Volume
 from iarnet.models.container import ContainerOptions
@@ -34,7 +35,7 @@ _SPEC_FIELDS = (
     *("name", "app", "component", "kind", "owner", "revision", "replica", "epoch", "image", "entrypoint", "command"),
     *("env", "ports", "volumes", "image_volumes", "resources", "health", "user", "capabilities", "working_dir"),
     *("aliases", "gateway_hosts", "network_size", "files", "container", "secret_versions"),
-    *("workload", "vm", "task_files"),
+    *("workload", "vm", "task_files", "allocation"),
 )
 _VOLUME_FIELDS = ("name", "path", "read_only", "owner_component", "seed", "concurrent", "key")
 _MAX_VOLUMES = 32
@@ -152,6 +153,10 @@ def _check_spec(spec: InstanceSpec) -> Iterator[Refusal]:
         yield Refusal("workload", f"a {spec.workload} that is not a task")
     if is_task_app(spec.app) and spec.kind != "job":
         yield Refusal("kind", "a task that is not a job")
+    if spec.allocation and not is_task_app(spec.app):
+        yield Refusal("allocation", "an allocation for anything but a task")
+    if is_task_app(spec.app) and is_allocation_name(spec.name):
+        yield Refusal("name", "a task with the name of an allocation")
     if spec.epoch > MAX_EPOCH:
         yield Refusal("epoch", f"an epoch above {MAX_EPOCH}")
     if not all(0 <= size <= MAX_NETWORK_SIZE for size in (spec.network_size, *spec.gateway_hosts.values())):

@@ -50,6 +50,7 @@ class SharingPolicy:
     abandon_after_s: float
     host_ports: range
     network_pool: str
+    max_allocation_s: float = 3600.0
     builds: bool = False
     workloads: tuple[WorkloadType, ...] = ("container",)
     files: FileLimits = FileLimits()  # noqa: RUF009 - immutable

@@ -5,6 +5,7 @@ from typing import Annotated, Literal, Self, get_args
 from pydantic import Field, StringConstraints, field_validator, model_validator
 
 from iarnet.errors import IarnetError
+from iarnet.models.allocation import AllocationTerms, build_allocation_name
 from iarnet.models.base import STRICT_NUMBER, ComponentName, StrictBoolean, Timestamp, Value, WorkflowRequest
 from iarnet.models.component import EnvName, PlacementConstraints
 from iarnet.models.container import DEFAULT_STOP_GRACE_PERIOD_S, ContainerPath
@@ -13,7 +14,7 @@ from iarnet.models.instance import PortBinding
 from iarnet.models.resources import MIB, Resources
 from iarnet.models.task_files import INPUT_DIR_VARIABLE, OUTPUT_DIR_VARIABLE, ResolvedInput, TaskInput
 from iarnet.models.virtual_machine import ForwardedPort, VmOptions
-from iarnet.models.workload import WorkloadType
+from iarnet.models.workload import WorkloadType, build_task_instance_name
 
 MAX_SUBMISSION_SIZE = 1000
 """The most tasks in one submission, counting each element of an array."""
@@ -31,7 +32,7 @@ TaskState = Literal["blocked", "queued", "starting", "running", "skipped"] | Tas
 WAITING_STATES: tuple[TaskState, ...] = ("blocked", "queued")
 ACTIVE_STATES: tuple[TaskState, ...] = ("starting", "running")
 TASK_STATES: tuple[TaskState, ...] = (*WAITING_STATES, *ACTIVE_STATES, *get_args(TaskOutcome), "skipped")
-WORKFLOW_ID_PREFIXES: dict[TaskKind, str] = {"task": "task", "claim": "gpu-claim", "allocation": "allocation"}
+WORKFLOW_ID_PREFIXES: dict[TaskKind, str] = {"task": "task", "claim": "gpu-claim", "allocation": "task"}
 
 _Argument = Annotated[str, StringConstraints(pattern=r"^[^\x00]*$", max_length=64 * 1024)]
 _Reference = Annotated[str, StringConstraints(pattern=r"^[^\x00-\x1f]*$", max_length=512)]
@@ -69,6 +70,7 @@ class TaskSpec(Value):
         vm: Options of a virtual machine.
         ports: The ports of a virtual machine to publish. The attempt shows their host ports.
         devices: Which GPUs it accepts, and the other devices that it needs.
+        allocation: The ID of an allocation in whose capacity it runs, instead of waiting in the queue.
         timeout_s: Limit on the run time of each attempt. Zero means none, and null selects `tasks.timeout`.
         retries: How often a failed attempt is repeated.
         priority: Higher priorities start first.
@@ -93,6 +95,7 @@ class TaskSpec(Value):
     resources: TaskResources = TaskResources()
     devices: DeviceNeeds = DeviceNeeds()
     placement: PlacementConstraints = PlacementConstraints()
+    allocation: TaskId | None = None
     timeout_s: Annotated[float, Field(ge=0, le=MAX_TIMEOUT_S), STRICT_NUMBER] | None = None
     stop_grace_period_s: Annotated[float, Field(ge=0, le=120), STRICT_NUMBER] = DEFAULT_STOP_GRACE_PERIOD_S
     retries: Annotated[int, Field(ge=0, le=20), STRICT_NUMBER] = 0
@@ -128,6 +131,8 @@ class TaskSpec(Value):
             raise ValueError("a host port can be published only once; omit host_port to have one allocated")
         if self.placement.spread:
             raise ValueError("placement.spread does not apply to tasks")
+        if self.allocation and self.placement != PlacementConstraints():
+            raise ValueError("placement does not apply in an allocation, which has already been placed")
         if both := self.env.keys() & self.secrets.keys():
             raise ValueError(f"{min(both)} is in both env and secrets")
         if self.uses_files and (taken := {INPUT_DIR_VARIABLE, OUTPUT_DIR_VARIABLE} & {*self.env, *self.secrets}):
@@ -210,6 +215,7 @@ class Task(Value):
     Attributes:
         kind: Only the kind `task` is subject to `tasks.max_concurrent` and `tasks.timeout`.
         spec: As submitted, with the node's defaults filled in, and without `depends_on`.
+        terms: Set for the kind `allocation`.
         dependencies: The IDs of the tasks that must succeed first.
         inputs: The stored files that `spec.inputs` stands for.
         index: Its position in an array, from 0.
@@ -222,6 +228,7 @@ class Task(Value):
     id: TaskId
     kind: TaskKind = "task"
     spec: TaskSpec
+    terms: AllocationTerms | None = None
     dependencies: tuple[str, ...] = ()
     inputs: tuple[ResolvedInput, ...] = ()
     index: int = 0
@@ -240,6 +247,13 @@ class Task(Value):
     def workflow_id(self) -> str:
         """The ID of its workflow."""
         return f"{WORKFLOW_ID_PREFIXES[self.kind]}.{self.id}"
+
+    @property
+    def next_instance(self) -> str:
+        """The name of its next attempt's instance and lease."""
+        if self.kind == "allocation":
+            return build_allocation_name(self.id)
+        return build_task_instance_name(self.id, len(self.attempts) + 1)
 
     @property
     def needs_slot(self) -> bool:

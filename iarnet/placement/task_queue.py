@@ -129,7 +129,8 @@ def require_possible_fit(spec: TaskSpec, providers: Sequence[ProviderState]) -> 
 
 
 def _without_tasks(state: ProviderState, pool: Sequence[str], snapshot: QueueSnapshot) -> ProviderState:
-    own = [task.spec.resources.to_resources() for task in snapshot.active if task.attempts[-1].provider_id in pool]
+    counted = (task for task in snapshot.active if not task.spec.allocation)
+    own = [task.spec.resources.to_resources() for task in counted if task.attempts[-1].provider_id in pool]
     held = sum((*own, *(each.resources for each in snapshot.borrowed if each.provider_id in pool)), Resources())
     return state.model_copy(update={"reserved": state.reserved.minus(held)})
 

@@ -1,15 +1,16 @@
 """State transitions of a task, and the instance and lease of its attempts."""
 
 import re
-from datetime import datetime
+from datetime import datetime, timedelta
 
+from iarnet.models.allocation import build_allocation_name
 from iarnet.models.component import EnvVar
 from iarnet.models.container import ContainerOptions
 from iarnet.models.instance import Instance, InstanceSpec, PortBinding
 from iarnet.models.lease import Lease
 from iarnet.models.quantity import format_size
 from iarnet.models.task import Task, TaskAttempt, TaskError, TaskOutcome, TaskOutputs
-from iarnet.models.workload import TASK_APP, TASK_EPOCH, build_task_instance_name
+from iarnet.models.workload import TASK_APP, TASK_EPOCH
 
 STOPPED = TaskError(code="Cancelled", message="The task was stopped.")
 
@@ -21,7 +22,10 @@ _APPLICATION_ADVICE = re.compile(
 def begin_attempt(task: Task, provider_id: str, now: datetime) -> Task:
     """Return a queued task with a new attempt on a provider."""
     number = len(task.attempts) + 1
-    instance = build_task_instance_name(task.id, number)
+    instance = task.next_instance
+    if task.terms and not task.terms.granted_at:
+        expires_at = now + timedelta(seconds=task.terms.duration_s)
+        task = task.model_copy(update={"terms": task.terms.model_copy(update={"expires_at": expires_at})})
     attempt = TaskAttempt(number=number, provider_id=provider_id, instance=instance, assigned_at=now)
     return task.model_copy(update={"state": "starting", "message": "", "attempts": (*task.attempts, attempt)})
 
@@ -140,7 +144,9 @@ def build_task_lease(task: Task) -> Lease:
         component=task.id,
         instance=attempt.instance,
         resources=task.spec.resources.to_resources(),
-        state="active",
+        state="reserved" if task.terms else "active",
+        expires_at=task.terms.expires_at if task.terms else None,
+        parent=build_allocation_name(task.spec.allocation) if task.spec.allocation else None,
         epoch=TASK_EPOCH,
     )
 
@@ -178,5 +184,6 @@ def build_task_instance(task: Task, owner: str, network_size: int) -> InstanceSp
         working_dir=spec.working_dir,
         network_size=network_size,
         task_files=spec.uses_files,
+        allocation=build_allocation_name(spec.allocation) if spec.allocation else None,
         container=ContainerOptions(stop_grace_period_s=spec.stop_grace_period_s),
     )

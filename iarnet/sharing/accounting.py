@@ -14,8 +14,9 @@ from iarnet.errors import (
     ProviderUnavailable,
     SpecMismatch,
 )
+from iarnet.models.allocation import is_allocation_name
 from iarnet.models.instance import InstanceSpec
-from iarnet.models.lease import HostPort, Lease
+from iarnet.models.lease import HostPort, Lease, select_counted
 from iarnet.models.peer_workloads import MAX_PEER_TASKS
 from iarnet.models.provider import ProviderState
 from iarnet.models.quantity import format_milli_units, format_size
@@ -55,12 +56,29 @@ class PeerAccounting:
             SpecMismatch: The instance `exists` and holds other resources. Spec hashes can be made to collide.
         """
         entry = self._build_entry(lease, spec.name, spec.resources, component=spec.component, epoch=spec.epoch)
+        if spec.allocation:
+            entry = entry.model_copy(update={"parent": _entry_id(lease, spec.allocation)})
         await self._reserve_entry(lease, entry, exists=exists)
 
     async def reserve_task(self, lease: PeerLease, name: str, resources: Resources) -> None:
         """Hold resources for 60 s for a task, unless it has been deployed. Raises `InsufficientCapacity`."""
-        if not any((each.instance, each.state) == (name, "active") for each in await self.list_entries(lease)):
+        held = next((each for each in await self.list_entries(lease) if each.instance == name), None)
+        # An allocation is never replaced, because its members depend on its size.
+        if not (held and (held.state == "active" or is_allocation_name(name))):
             await self._reserve_entry(lease, self._build_entry(lease, name, resources), exists=False)
+
+    async def hold_allocation(self, lease: PeerLease, name: str, duration_s: float) -> float:
+        """Let an allocation expire after a duration, or release it with zero. Return the seconds granted, if any."""
+        if not (granted_s := min(duration_s, self._policy.max_allocation_s)):
+            await self.release(lease, [name])
+            return 0.0
+        expires_at = self._clock() + timedelta(seconds=granted_s)
+        return granted_s if await self._store.ledger.set_expiry(_entry_id(lease, name), expires_at) else 0.0
+
+    async def list_allocations(self, lease: PeerLease) -> list[Lease]:
+        """Return the ledger's entries for a lease's allocations."""
+        entries = await self.list_entries(lease) if is_task_app(lease.app) else []
+        return [entry for entry in entries if is_allocation_name(entry.instance)]
 
     async def require_task_capacity(self, lease: PeerLease, name: str, resources: Resources) -> None:
         """Raise `InsufficientCapacity` if `reserve_task` would. Nothing is written, and the lease need not exist."""
@@ -212,15 +230,18 @@ class PeerAccounting:
                 raise SpecMismatch(message, where=provider_id, component=entry.component, hint="Remove it first.")
             if not any((each.id, each.resources) == (entry.id, entry.resources) for each in held):
                 others = [each for each in held if each.id != entry.id]
+                # As in the ledger, an entry neither enters nor leaves an allocation.
+                parent = next((each.parent for each in held if each.id == entry.id), entry.parent)
+                entry = entry.model_copy(update={"parent": parent})
                 self._require_peer_limits(lease, entry, others)
                 if is_task_app(lease.app):
-                    await self._require_task_turn(lease, others)
+                    await self._require_task_turn(lease, others, is_member=bool(parent))
             cpu_limited = [provider_id] if "cpu_millis" in enforced_resources(state) else []
             await self._store.ledger.reserve([entry], {provider_id: allocatable_resources(state)}, cpu_limited)
 
-    async def _require_task_turn(self, lease: PeerLease, others: list[Lease]) -> None:
+    async def _require_task_turn(self, lease: PeerLease, others: list[Lease], *, is_member: bool = False) -> None:
         node, provider_id, hint = self._policy.node, lease.scope.provider_id, "Wait for other tasks to end."
-        if provider_id in self._awaited_providers:
+        if provider_id in self._awaited_providers and not is_member:
             raise InsufficientCapacity(
                 f"Node {node} starts its own waiting tasks first.", where=provider_id, hint=hint
             )
@@ -257,6 +278,8 @@ class PeerAccounting:
             raise self._limit_error(
                 entry, "instances", f"{lease.origin_name} has {len(others)} of {policy.instances}"
             )
+        if entry.parent:  # its allocation has been counted
+            return
         for key, limit in policy.resources:
             if (needed := getattr(entry.resources, key)) and needed > limit - getattr(used, key):
                 format_amount = format_milli_units if key.endswith("millis") else format_size
@@ -275,7 +298,7 @@ class PeerAccounting:
 
 def sum_resources(entries: Iterable[Lease]) -> Resources:
     """Return the total of the ledger's entries."""
-    return sum((entry.resources for entry in entries), Resources())
+    return sum((entry.resources for entry in select_counted(entries)), Resources())
 
 
 def _entry_id(lease: PeerLease, name: str) -> str:

@@ -239,6 +239,10 @@ class LeaseService:
                 lease = await self._settle(lease, partition)
                 if self._clock() < (deadline := self._get_deadline(lease)):
                     return deadline
+                if lease.state == "reserved" and (held := await self.accounting.list_allocations(lease)):
+                    # The borrower may release them earlier, which is not signaled.
+                    soon = self._clock() + timedelta(seconds=RESERVATION_S)
+                    return min(soon, max(each.expires_at or soon for each in held))
                 silence = f"had no contact from its controller since {self._get_contact(lease):%Y-%m-%d %H:%M:%S} UTC"
                 lease = await self._end(lease, "abandoned" if lease.state == "active" else "expired", silence)
             await self._clean_up(lease, partition)

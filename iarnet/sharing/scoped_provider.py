@@ -7,6 +7,7 @@ from contextlib import AbstractAsyncContextManager
 from typing import IO, Any, TypeVar
 
 from iarnet.errors import IarnetError, InvalidInput, PortTaken, ProviderRefused, SpecMismatch
+from iarnet.models.allocation import is_allocation_name
 from iarnet.models.component import HealthCheck
 from iarnet.models.edge import DependencyCondition
 from iarnet.models.instance import Instance, InstanceSpec, ListeningSocket, LogLine, LogQuery, ProbeResult
@@ -137,6 +138,15 @@ class MemberScope:
         await accounting.require_task_capacity(await self._preview_task_lease(), name, resources)
         async with self.partition.lock(_require_instance_name(name)), self.hold_lease(TASK_APP) as lease:
             await accounting.reserve_task(lease, name, resources)
+
+    async def hold_allocation(self, name: str, duration_s: float) -> float:
+        """Extend or release an allocation. See `ProviderScope.hold_allocation`."""
+        if not is_allocation_name(_require_instance_name(name)):
+            self.refuse(Refusal("name", "holding capacity for anything but an allocation"))
+        lease = next((each for each in await self.leases.list_scope(self.scope) if is_task_app(each.app)), None)
+        if lease is None or not lease.is_open or self.find_control_refusal(TASK_APP):
+            return 0.0
+        return await self.leases.accounting.hold_allocation(lease, name, duration_s)
 
     async def wait_for_capacity(self, resources: Resources) -> None:
         """Wait until a task would fit. See `ProviderScope.wait_for_capacity`."""

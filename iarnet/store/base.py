@@ -479,6 +479,10 @@ class ResourceLedger(Protocol):
         """
         ...
 
+    async def set_expiry(self, lease_id: str, expires_at: datetime) -> bool:
+        """Change when a reserved lease expires. Return False if it is active, has expired or does not exist."""
+        ...
+
     async def release(self, lease_ids: list[str]) -> None:
         """Delete leases. Unknown IDs are ignored."""
         ...

@@ -4,9 +4,10 @@ from collections.abc import Collection, Iterable
 from datetime import datetime
 from typing import Any
 
-from sqlalchemy import Connection, Row, and_, bindparam, delete, func, not_, or_, select, update
+from sqlalchemy import Connection, Row, and_, bindparam, delete, exists, func, not_, or_, select, update
 
 from iarnet.errors import InsufficientCapacity, InvalidInput, NotFound, SpecMismatch
+from iarnet.models.allocation import is_allocation_name
 from iarnet.models.lease import HostPort, Lease
 from iarnet.models.quantity import format_milli_units, format_size
 from iarnet.models.resources import Resources
@@ -22,15 +23,20 @@ _lease = tables.leases.c
 _port = tables.ports.c
 
 _UNEXPIRED = or_(_lease.state == "active", _lease.expires_at.is_(None), _lease.expires_at > bindparam("now"))
+_parent = tables.leases.alias("parent_lease").c
+# As `select_counted`.
+_COUNTED = not_(exists().where(_parent.id == _lease.parent, _parent.expires_at > bindparam("now")))
 _SUMS = [func.coalesce(func.sum(_lease[key]), 0).label(key) for key in Resources.model_fields]
 _ID_IN = _lease.id.in_(bindparam("ids"))
 
 _LEASES = select(tables.leases).where(_UNEXPIRED).order_by(_lease.id)
 _HELD = select(tables.leases).where(_UNEXPIRED, _ID_IN)
-_RESERVED = select(_lease.provider_id, *_SUMS).where(_UNEXPIRED).group_by(_lease.provider_id)
-_SUM_OF_OTHERS = select(*_SUMS).where(not_(_ID_IN), _lease.provider_id.in_(bindparam("providers")))
+_RESERVED = select(_lease.provider_id, *_SUMS).where(_UNEXPIRED, _COUNTED).group_by(_lease.provider_id)
+_SUM_OF_OTHERS = select(*_SUMS).where(_COUNTED, not_(_ID_IN), _lease.provider_id.in_(bindparam("providers")))
 _STATES = select(tables.provider_states.c.state)
 _ACTIVATE = update(tables.leases).where(_lease.id == bindparam("lease_id")).values(state="active", expires_at=None)
+_EXTEND = update(tables.leases).where(_lease.id == bindparam("lease_id"), _lease.state == "reserved", _UNEXPIRED)
+_DETACH = update(tables.leases).where(_lease.parent.in_(bindparam("ids"))).values(parent=None)
 _RELEASE = delete(tables.leases).where(_ID_IN)
 _EXPIRE = delete(tables.leases).where(_lease.provider_id.in_(bindparam("providers")), not_(_UNEXPIRED))
 
@@ -60,6 +66,11 @@ class SqlResourceLedger:
     async def activate(self, lease_id: str) -> None:
         """Clear a lease's expiry time, or raise `NotFound`."""
         await self._database.write_serializable(lambda connection: activate_lease(connection, lease_id))
+
+    async def set_expiry(self, lease_id: str, expires_at: datetime) -> bool:
+        """Update an unexpired reservation."""
+        now = self._clock()
+        return await self._database.write_serializable(lambda c: set_lease_expiry(c, lease_id, expires_at, now))
 
     async def release(self, lease_ids: list[str]) -> None:
         """Delete the leases with these IDs."""
@@ -128,6 +139,11 @@ def activate_lease(connection: Connection, lease_id: str) -> None:
         )
 
 
+def set_lease_expiry(connection: Connection, lease_id: str, expires_at: datetime, now: datetime) -> bool:
+    """Change a reservation's expiry in the caller's transaction. Return False if it has expired or is gone."""
+    return connection.execute(_EXTEND.values(expires_at=expires_at), {"lease_id": lease_id, "now": now}).rowcount > 0
+
+
 def release_leases(connection: Connection, lease_ids: Collection[str]) -> None:
     """Delete leases in the caller's transaction."""
     connection.execute(_RELEASE, {"ids": lease_ids})
@@ -147,10 +163,18 @@ def reserve_leases(
     connection.execute(_EXPIRE, {"providers": sorted(set().union(*pools.values())), "now": now})
     held = {row.id: _row_to_lease(row) for row in connection.execute(_HELD, {"ids": requested, "now": now})}
     _require_same_app(requested, held)
+    # Members that have outlived an allocation hold other devices than it gets now.
+    if returning := [id for id, x in requested.items() if id not in held and is_allocation_name(x.instance)]:
+        connection.execute(_DETACH, {"ids": returning})
+    requested = {
+        id: x.model_copy(update={"parent": held[id].parent}) if id in held else x for id, x in requested.items()
+    }
+    for member in (lease for lease in requested.values() if lease.parent):
+        _require_room_in_parent(connection, member, held.get(member.id), now)
     for provider_id, pool in pools.items():
-        sums = connection.execute(_SUM_OF_OTHERS, {"ids": requested, "providers": sorted(pool)})
+        sums = connection.execute(_SUM_OF_OTHERS, {"ids": requested, "providers": sorted(pool), "now": now})
         others = _row_to_resources(sums.one())
-        new = [lease for lease in requested.values() if lease.provider_id in pool]
+        new = [lease for lease in requested.values() if lease.provider_id in pool and not lease.parent]
         old = [lease for lease in held.values() if lease.provider_id in pool]
         enforced = Resources.model_fields if provider_id in cpu_limited else _INCOMPRESSIBLE_RESOURCES
         _require_capacity(provider_id, others, old=old, new=new, limit=limits[provider_id], enforced=enforced)
@@ -158,6 +182,22 @@ def reserve_leases(
     connection.execute(
         tables.leases.insert(),
         [_lease_to_row(_preserve_active_state(lease, held.get(lease.id))) for lease in requested.values()],
+    )
+
+
+def _require_room_in_parent(connection: Connection, member: Lease, held: Lease | None, now: datetime) -> None:
+    """Reject a member that does not fit beside the others. One call of `reserve_leases` may have only one member."""
+    if held and member.resources.minus(held.resources) == Resources():
+        return
+    row = connection.execute(_HELD, {"ids": [member.parent], "now": now}).first()
+    parent = _row_to_lease(row) if row else None
+    if not (parent and is_allocation_name(parent.instance) and parent.provider_id == member.provider_id):
+        message, hint = f"{member.provider_id} no longer holds the allocation.", "Request a new allocation."
+        raise InsufficientCapacity(message, where="allocation", component=member.component, hint=hint)
+    rows = select_rows(connection, _LEASES, {"now": now}, parent=parent.id)
+    others = _sum(_row_to_lease(row) for row in rows if row.id != member.id)
+    _require_capacity(
+        "Its allocation", others, old=[], new=[member], limit=parent.resources, enforced=Resources.model_fields
     )
 
 

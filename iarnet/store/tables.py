@@ -250,6 +250,7 @@ leases = Table(
     Column("state", Text, nullable=False),
     Column("epoch", BigInteger, nullable=False),
     Column("expires_at", UtcDateTime),
+    Column("parent", Text),
 )
 
 peer_leases = Table(

@@ -13,7 +13,7 @@ from iarnet.placement.capacity import allocatable_resources, enforced_resources
 from iarnet.planning.task_lifecycle import begin_attempt, build_task_lease, skip_task
 from iarnet.store.base import Clock
 from iarnet.store.database import Database
-from iarnet.store.ledger import release_leases, reserve_leases
+from iarnet.store.ledger import release_leases, reserve_leases, set_lease_expiry
 from iarnet.store.pools import require_pools
 from iarnet.store.statements import delete_rows, select_rows
 from iarnet.store.tables import task_dependencies, tasks
@@ -122,6 +122,7 @@ class SqlTaskRepository:
             _save(connection, after, notify=has_finished and not before.active_attempt)
             if before.active_attempt and not after.active_attempt:
                 release_leases(connection, [before.active_attempt.instance])
+            _follow_expiry(connection, before, after, now)
             if has_finished:
                 _resolve_dependents(connection, after, now)
             return after
@@ -192,6 +193,16 @@ def _submit(connection: Connection, submitted: Sequence[Task], now: datetime) ->
     for dependency in (each for each in earlier if each.is_finished):
         _resolve_dependents(connection, dependency, now)
     return [_require(connection, task.id) for task in stored] if earlier else stored
+
+
+def _follow_expiry(connection: Connection, before: Task, after: Task, now: datetime) -> None:
+    """Give an allocation's lease the new expiry of its row. Raises `Conflict` if the lease has already expired."""
+    if not (before.terms and after.terms and after.active_attempt and (until := after.terms.expires_at)):
+        return
+    if until != before.terms.expires_at and not set_lease_expiry(
+        connection, after.active_attempt.instance, until, now
+    ):
+        raise Conflict(f"Allocation {after.id} has expired.", where=after.id, hint="Request a new allocation.")
 
 
 def _resolve_dependents(connection: Connection, finished: Task, now: datetime) -> None:

@@ -40,10 +40,18 @@ class TaskWorkflows(Protocol):
 
 
 class TaskReservations(Protocol):
-    """The owners of peers' providers. Both methods raise the errors of the provider contract."""
+    """The owners of peers' providers. All methods raise the errors of the provider contract."""
 
     async def reserve(self, provider: ProviderInfo, instance: str, resources: Resources) -> None:
         """Have resources held for an instance for 60 s. Idempotent. Raises `InsufficientCapacity`."""
 
     async def wait_for_capacity(self, provider: ProviderInfo, resources: Resources) -> None:
         """Return once `reserve` may succeed, or after at most half a minute."""
+
+    async def hold(self, provider: ProviderInfo, name: str, duration_s: float) -> float:
+        """Have an allocation's reservation last for a duration from now, or release it with zero.
+
+        Returns:
+            The seconds that the owner grants, which are zero if it no longer has the reservation.
+        """
+        ...

@@ -9,7 +9,7 @@ from typing import NamedTuple
 import structlog
 
 from iarnet.errors import IarnetError, InsufficientCapacity, NotFound
-from iarnet.models.lease import Lease
+from iarnet.models.lease import Lease, select_counted
 from iarnet.models.provider import ProviderState
 from iarnet.models.task import ACTIVE_STATES, WAITING_STATES, Task, TaskNotice
 from iarnet.models.task_queue import ProviderRefusal, QueueSnapshot
@@ -20,6 +20,7 @@ from iarnet.planning.node_selection import is_provider_stale
 from iarnet.planning.task_lifecycle import begin_attempt
 from iarnet.runtime import fault_injection
 from iarnet.store.base import Clock, Store
+from iarnet.tasks.allocation_queue import end_overdue_requests, start_members
 from iarnet.tasks.base import TaskPolicy, TaskReservations, TaskWorkflows
 from iarnet.tasks.peer_requests import PeerRequests
 
@@ -43,12 +44,14 @@ class TaskDispatcher:
 
     Attributes:
         on_dispatch: Called after each pass, with the IDs of the providers that the waiting tasks need.
+        reservations: The owners of peers' providers.
     """
 
     def __init__(
         self, store: Store, workflows: TaskWorkflows, reservations: TaskReservations, policy: TaskPolicy, clock: Clock
     ) -> None:
         self.on_dispatch: Callable[[frozenset[str]], None] = lambda provider_ids: None
+        self.reservations = reservations
         self._store = store
         self._workflows = workflows
         self._policy = policy
@@ -93,7 +96,9 @@ class TaskDispatcher:
             # Read first: a task leaves this list only after it has left the queue.
             pending = self._peers.list_pending()
             if queued := await self._store.tasks.list_tasks(["queued"]):
-                await self._dispatch(await self._build_snapshot(queued, pending), pending)
+                remaining = await end_overdue_requests(self._store.tasks, queued, pending, self._clock())
+                await self._start_members([task for task in reversed(queued) if task.spec.allocation])
+                await self._dispatch(await self._build_snapshot(remaining, pending), pending)
             else:
                 self._awaited = frozenset()
             self.on_dispatch(self._awaited)
@@ -130,7 +135,7 @@ class TaskDispatcher:
         known = await self._store.providers.list_states()
         states = {s.info.id: s for s in known if not s.info.node_id or s.info.home == self._policy.node}
         assigned = {task.id for task in active}
-        unassigned = [task for task in reversed(queued) if task.id not in assigned]
+        unassigned = [task for task in reversed(queued) if task.id not in assigned and not task.spec.allocation]
         for task in (each for each in unassigned if each.id in pending):
             active.append(begin_attempt(task, id := pending[task.id], task.created_at))
             if id in states:
@@ -144,6 +149,16 @@ class TaskDispatcher:
             refusals=(*self._peers.refusals, *paused, *self._refuse_stale(states.values())),
             borrowed=await self._list_borrowed_tasks(),
         )
+
+    async def _start_members(self, members: Sequence[Task]) -> None:
+        if not members:
+            return
+        states, now = await self._store.providers.list_states(), time.monotonic()
+        paused = {id: pause.reason for id, pause in self._pauses.items() if pause.until > now}
+        paused |= {refusal.provider_id: refusal.reason for refusal in self._refuse_stale(states)}
+        limit = self._policy.max_concurrent
+        await start_members(self._store.tasks, members, states, paused=paused, max_active=limit, now=self._clock())
+        self._notices_due.set()
 
     async def _dispatch(self, snapshot: QueueSnapshot, pending: Mapping[str, str]) -> None:
         tasks, limit = self._store.tasks, snapshot.max_concurrent
@@ -178,7 +193,7 @@ class TaskDispatcher:
         """Return the ledger's entries for other nodes' tasks that have not exited."""
         apps = [each.ledger_app for each in await self._store.peer_leases.list() if is_task_app(each.app)]
         entries = [entry for app in apps for entry in await self._store.ledger.list_leases(app=app)]
-        return tuple(entry for entry in entries if entry.resources.memory_bytes)
+        return tuple(entry for entry in select_counted(entries) if entry.resources.memory_bytes)
 
     async def _notify(self) -> bool:
         while batch := await self._store.tasks.list_notices(_NOTICE_BATCH):

@@ -12,7 +12,6 @@ from iarnet.models.provider import ProviderInfo, ProviderState
 from iarnet.models.resources import Resources
 from iarnet.models.task import Task
 from iarnet.models.task_queue import ProviderRefusal
-from iarnet.models.workload import build_task_instance_name
 from iarnet.placement.task_queue import assume_peer_limit
 from iarnet.store.base import TaskRepository
 from iarnet.tasks.base import TaskReservations
@@ -69,7 +68,7 @@ class PeerRequests:
         try:
             while pending:
                 task, resources = pending[0], pending[0].spec.resources.to_resources()
-                name = build_task_instance_name(task.id, len(task.attempts) + 1)
+                name = task.next_instance
                 try:
                     await self._reservations.reserve(info, name, resources)
                     await self._tasks.assign(task.id, assume_peer_limit(provider), self._max_active)

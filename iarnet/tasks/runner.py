@@ -38,6 +38,7 @@ from iarnet.providers.capabilities import (
 from iarnet.runtime import fault_injection
 from iarnet.secrets.base import SecretStore
 from iarnet.store.base import Clock, Store
+from iarnet.tasks.allocation_holder import AllocationHolder
 from iarnet.tasks.base import TaskPolicy
 from iarnet.tasks.disk_limit import check_disk_usage, watch_disk_usage
 from iarnet.tasks.dispatcher import TaskDispatcher
@@ -77,6 +78,7 @@ class TaskRunner:
             self.store.task_logs, self.secrets.redact, self.policy.max_log_bytes, self.clock
         )
         self._files = TaskFileService(self.store, self.policy, self.clock)
+        self._holder = AllocationHolder(self.store, self.providers, self.dispatcher, self.clock, self._get_tick_s)
         self._locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
         self._overdue_since: dict[str, float] = {}
 
@@ -91,6 +93,8 @@ class TaskRunner:
             task = await self.store.tasks.get(task_id)
             if not (attempt := task.active_attempt):
                 return task
+            if task.kind == "allocation":
+                return await self._holder.hold(task)
             provider = None
             try:
                 provider = self._get_provider(attempt.provider_id)

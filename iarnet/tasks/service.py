@@ -10,14 +10,17 @@ from secrets import token_hex
 import structlog
 
 from iarnet.errors import IarnetError, InvalidInput, NotFound, ProviderUnavailable
+from iarnet.models.allocation import AllocationTerms
 from iarnet.models.task import Task, TaskLogLine, TaskSpec, TaskSubmission
 from iarnet.models.workload import TASK_APP, TASK_EPOCH
 from iarnet.placement.task_queue import require_possible_fit
+from iarnet.planning.allocation_lifecycle import has_expired
 from iarnet.planning.task_graph import expand_submission
 from iarnet.planning.task_lifecycle import request_stop
 from iarnet.providers.base import Providers
 from iarnet.secrets.base import SecretStore, is_reserved_secret
 from iarnet.store.base import Clock, Store
+from iarnet.tasks.allocations import AllocationService
 from iarnet.tasks.base import TaskPolicy
 from iarnet.tasks.dispatcher import TaskDispatcher
 from iarnet.tasks.files import TaskFileService
@@ -44,6 +47,7 @@ class TaskService:
 
     def __post_init__(self) -> None:
         self.files = TaskFileService(self.store, self.policy, self.clock)
+        self.allocations = AllocationService(self.store, self.clock)
 
     async def submit(self, submission: TaskSubmission, actor: str) -> list[Task]:
         """Queue the tasks of a submission, or return those of an earlier one with the same idempotency key.
@@ -77,11 +81,24 @@ class TaskService:
                 await self._require_secrets(spec)
                 if spec.placement.pool:
                     await self.store.pools.get(spec.placement.pool)
-                require_possible_fit(spec, states)
+                if spec.allocation:
+                    await self.allocations.check_member(spec, states)
+                else:
+                    require_possible_fit(spec, states)
             await self.files.check_inputs(tasks)
         stored = await self.store.tasks.submit([self._apply_defaults(task) for task in tasks])
         self.dispatcher.wake()
         return stored
+
+    async def submit_allocation(self, spec: TaskSpec, terms: AllocationTerms, actor: str) -> Task:
+        """Queue a request for capacity, or return the allocation of an earlier one with its ID. See `submit`."""
+        return (await self._submit([spec], [self.allocations.build(spec, terms, actor)]))[0]
+
+    async def release_allocation(self, allocation_id: str) -> Task:
+        """End an allocation, and return it once it has ended or after 20 s. Raises `NotFound`."""
+        if not has_expired(await self.allocations.get(allocation_id), self.clock()):
+            await self.stop(allocation_id)
+        return await self.allocations.wait_for_end(allocation_id)
 
     async def stop(self, task_id: str) -> Task:
         """Request that a task stops, without waiting for it. A finished task is unchanged. Raises `NotFound`."""

@@ -52,6 +52,7 @@ def create_sharing_policy(settings: Settings) -> SharingPolicy:
         applications=sharing.applications,
         images=ImagePolicy(sharing.image_storage_bytes, sharing.images, sharing.registries),
         abandon_after_s=sharing.abandon_after_s,
+        max_allocation_s=sharing.max_allocation_s,
         host_ports=settings.docker.port_range,
         network_pool=settings.docker.network_pool,
         builds=sharing.builds,

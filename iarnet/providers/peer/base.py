@@ -51,6 +51,14 @@ class ProviderScope(Protocol):
             ProviderRefused: The borrower's tasks were evicted.
         """
 
+    async def hold_allocation(self, name: str, duration_s: float) -> float:
+        """Let what `reserve_task` holds for an allocation last for a duration from now, or release it with zero.
+
+        Returns:
+            The seconds granted: at most `sharing.max_allocation_s`, and zero if nothing is held under that name.
+        """
+        ...
+
     async def wait_for_capacity(self, resources: Resources) -> None:
         """Return once `reserve_task` would succeed, or after `CAPACITY_WAIT_S`."""
 

@@ -75,6 +75,12 @@ class ReservationArguments(InstanceArguments, DemandArguments):
     """The instance of a task, which does not exist yet, and its resources."""
 
 
+class HoldArguments(InstanceArguments):
+    """An allocation, and how long from now it is to last. Zero releases it."""
+
+    duration_s: float = Field(ge=0, allow_inf_nan=False)
+
+
 class WaitArguments(Value):
     """The arguments of `Provider.wait_ready`."""
 
@@ -272,6 +278,9 @@ IS_HOST_PORT_FREE = Call(
 RESERVE_TASK = Call(
     "provider.reserve_task", ReservationArguments, None, lambda s, a: s.reserve_task(a.name, a.resources), 15.0
 )
+HOLD_ALLOCATION = Call(
+    "provider.hold_allocation", HoldArguments, float, lambda s, a: s.hold_allocation(a.name, a.duration_s), 15.0
+)
 WAIT_FOR_CAPACITY = Call(
     "provider.wait_for_capacity",
     DemandArguments,
@@ -283,7 +292,7 @@ LOGS = Feed("provider.logs", LogArguments, LogLine, lambda s, a: s.provider.logs
 EVENTS = Feed("provider.events", NoArguments, ProviderEvent, lambda s, _: s.provider.events(s.owner))
 
 CALLS: tuple[Call[Any, Any], ...] = (
-    *(RESERVE_TASK, WAIT_FOR_CAPACITY),
+    *(RESERVE_TASK, HOLD_ALLOCATION, WAIT_FOR_CAPACITY),
     *(CHECK_HEALTH, CAPACITY, USAGE, DEPLOY, WAIT_READY, STOP, RESTART, REMOVE, RELEASE, INSPECT, LIST_INSTANCES),
     *(LIST_MANAGED_OBJECTS, REMOVE_MANAGED_OBJECT, MEASURE_VOLUMES, MEASURE_DISK, PROBE, LIST_LISTENERS),
     *(LIST_IMAGE_VOLUME_PATHS, ENSURE_NETWORK, IS_HOST_PORT_FREE),

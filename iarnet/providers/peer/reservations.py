@@ -29,6 +29,15 @@ class PeerReservations:
 
         await self._connect(provider).call(WAIT_FOR_CAPACITY, DemandArguments(resources=resources))
 
+    async def hold(self, provider: ProviderInfo, name: str, duration_s: float) -> float:
+        """Ask the owner to extend or release an allocation."""
+        from iarnet.providers.peer.methods import HOLD_ALLOCATION, HoldArguments
+
+        granted_s = await self._connect(provider).call(
+            HOLD_ALLOCATION, HoldArguments(name=name, duration_s=duration_s)
+        )
+        return min(granted_s, duration_s) if granted_s > 0 else 0.0
+
     def _connect(self, provider: ProviderInfo) -> "PeerConnection":
         from iarnet.providers.peer.connection import PeerConnection
 

@@ -1,0 +1,69 @@
+"""`iarnet allocations` and `iarnet pools`, against a node whose queue is not dispatched."""
+
+import json
+from collections.abc import Callable
+from typing import Any
+
+from typer.testing import Result
+
+Call = Callable[..., Result]
+
+
+def run(call: Call, command: str) -> Any:
+    done = call("--json", *command.split())
+    assert done.exit_code == 0, done.output
+    return json.loads(done.stdout)
+
+
+def refuse(call: Call, command: str) -> str:
+    done = call(*command.split())
+    assert done.exit_code != 0, done.output
+    return " ".join(done.stderr.split())
+
+
+def test_request_is_idempotent_and_bounds_its_members_until_it_is_released(call: Call) -> None:
+    create = "allocations create -d -m 64Mi --cpu 2 --prefer-model llama --task-type inference --idempotency-key k"
+    allocation = run(call, f"{create} --duration 2h")
+    id, held = allocation["allocation_id"], allocation["allocated_resources"]
+    assert (allocation["status"], allocation["duration_secs"]) == ("pending", 7200)
+    assert (held["cpu_cores"], held["memory_mb"], allocation["placement"]["data"]) == (2, 64, ["llama"])
+    assert run(call, f"{create} --duration 2h")["allocation_id"] == id
+    assert "different submission" in refuse(call, f"{create} --duration 3h")
+    assert run(call, "tasks ls")["tasks"] == []
+
+    assert "memory 256Mi requested, 64Mi allocated" in refuse(call, f"run -d --allocation {id} busybox")
+    assert "placement does not apply" in refuse(call, f"run -d --allocation {id} --region far busybox")
+    (member,) = run(call, f"run -d -m 64Mi --allocation {id} busybox")["tasks"]
+    assert member["id"] in call("allocations", "show", id).stdout
+    assert "not found" in refuse(call, f"allocations release {member['id']}")
+    assert "is pending" in refuse(call, f"allocations renew {id}")
+
+    assert run(call, f"allocations release {id}")["status"] == "released"
+    assert "has ended as released" in refuse(call, f"run -d -m 64Mi --allocation {id} busybox")
+    assert (run(call, "allocations ls")["allocations"], id in call("allocations", "ls", "--all").stdout) == ([], True)
+
+
+def test_impossible_request_is_refused_with_advice(call: Call) -> None:
+    assert "Request at most" in refuse(call, "allocations create -m 1Ti")
+    assert "no GPU is requested" in refuse(call, "allocations create --gpu-memory 8Gi")
+    assert "iarnet pools create absent" in refuse(call, "allocations create --pool absent")
+
+
+def test_pool_is_created_changed_and_deleted_once_unused(call: Call) -> None:
+    assert "needs a member" in refuse(call, "pools create fast")
+    assert "Node 'absent' not found" in refuse(call, "pools create fast --node absent")
+    pool = run(call, "pools create fast --provider memory")
+    (member,) = pool["members"]
+    assert pool["total_resources"] == member["total_resources"]
+    assert pool["free_resources"]["memory_bytes"] > 0
+
+    changed = run(call, f"pools edit fast --remove memory --node {member['node']} --description Quick")
+    assert (changed["providers"], changed["members"]) == ([], pool["members"])
+    assert ("Quick" in call("pools", "ls").stdout, "memory" in call("pools", "show", "fast").stdout) == (True, True)
+    assert "has no member" in refuse(call, "pools edit fast --remove memory")
+
+    (task,) = run(call, "run -d --pool fast busybox")["tasks"]
+    assert f"used by task {task['id']}" in refuse(call, "pools rm fast --yes")
+    run(call, f"tasks stop {task['id']}")
+    run(call, "pools rm fast --yes")
+    assert "Pool 'fast' not found" in refuse(call, "run -d --pool fast busybox")
