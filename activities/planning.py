@@ -62,6 +62,7 @@ from iarnet.planning.workload_bounds import describe_clamped_values
 from iarnet.providers.base import BuildEngines, ImageCatalog, Providers
 from iarnet.providers.capabilities import get_image_store
 from iarnet.runtime import fault_injection
+from iarnet.scheduling.context import PlacementContexts
 from iarnet.store.base import Clock, Store
 
 _INGRESS_HTTPS_PORT = 443
@@ -86,7 +87,9 @@ class PlanningActivities:
         clock: Clock,
         https_port: int = 443,
         images: ImageCatalog | None = None,
+        contexts: PlacementContexts | None = None,
     ) -> None:
+        self._contexts = contexts or PlacementContexts(store, node)
         self._images = images
         self._clock = clock
         self._https_port = https_port
@@ -300,7 +303,9 @@ class PlanningActivities:
         await self._require_pools(revision)
         candidates = self._candidate_providers(snapshot)
         architectures = await find_image_architectures(self._images, revision, candidates)
-        return RevisionPlacer(request, revision, snapshot, candidates, architectures)
+        constraints = [component.placement for component in revision.components if component.placement]
+        context = await self._contexts.load_for_app(revision.app, constraints)
+        return RevisionPlacer(request, revision, snapshot, candidates, architectures, context)
 
     async def _require_pools(self, revision: Revision) -> None:
         if required := {c.name: c.placement.pool for c in revision.components if c.placement and c.placement.pool}:

@@ -54,6 +54,7 @@ from api.routes import (
     registries,
     repository_analysis,
     runs,
+    scheduler,
     secrets,
     task_files,
     task_templates,
@@ -63,7 +64,7 @@ from api.routes import (
     volumes,
     workflow_replay,
 )
-from api.routes.compat import application, deploy, nodes, resource, resource_form, status
+from api.routes.compat import application, balancing, deploy, nodes, resource, resource_form, status
 from api.routes.compat import host as compat_host
 from api.routes.compat import tasks as compat_tasks
 from api.runs.status import WorkflowRunMonitor
@@ -140,6 +141,7 @@ ROUTERS = (
     *(host.router, compat_host.router, node_log.router),
     peers.router,
     *(pools.router, allocations.router),
+    *(scheduler.router, balancing.router),
     task_templates.router,
     leases.router,
     tasks.router,

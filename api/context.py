@@ -16,6 +16,7 @@ from iarnet.control.adoption import AdoptionService
 from iarnet.gateway.base import Gateway
 from iarnet.models.analysis import Analysis
 from iarnet.models.provider import ProviderHealth, ProviderInspection, ProviderRegistration
+from iarnet.models.scheduling import PolicyName
 from iarnet.models.source import GitSource, RemoteRefs
 from iarnet.models.workflow_io import ReplayReport
 from iarnet.monitoring.host_monitor import HostMonitor
@@ -94,6 +95,7 @@ class ApiContext:
     allowed_hosts: tuple[str, ...] = ()
     region: str = "default"
     datacenter: str = "dc1"
+    configured_policy: PolicyName = "default"
     host: HostMonitor = field(default_factory=HostMonitor)
     log: LogBuffer = field(default_factory=LogBuffer)
     port_checker: PublishedPortChecker = field(default_factory=PublishedPortChecker)

@@ -65,7 +65,7 @@ async def edit_provider(context: ApiContext, provider_id: str, changes: Provider
         ProviderRefused: The new credentials lack a permission.
     """
     registration = await _get_registration(context, provider_id)
-    edited = registration.model_copy(update=changes.model_dump(exclude={"credentials"}, exclude_none=True))
+    edited = registration.model_copy(update={k: v for k, v in changes if k != "credentials" and v is not None})
     if changes.credentials:
         edited = await _replace_credentials(context, edited, changes.credentials)
     await context.store.providers.update(edited)

@@ -64,6 +64,7 @@ from iarnet.registries.credentials import RegistryCredentials
 from iarnet.runtime import fault_injection
 from iarnet.runtime.address_file import publish_address
 from iarnet.runtime.ssrf_guard import HostAllowlist
+from iarnet.scheduling.context import PlacementContexts
 from iarnet.secrets.encrypted_store import EncryptedSecretStore
 from iarnet.sharing.traffic import BorrowedGateways
 from iarnet.sources.code_repository import GitCodeRepository
@@ -391,7 +392,9 @@ async def _create_adapters(stack: AsyncExitStack, settings: Settings, environmen
             credentials=RegistryCredentials(secrets).find,
             region=settings.agent.region,
             supported_models=settings.agent.supported_models,
+            datacenter=settings.agent.datacenter,
             local_labels=settings.docker.labels,
+            local_attributes=settings.provider_attributes,
             machine=node_mode.get_machine_id(settings),
         ),
     )
@@ -556,8 +559,9 @@ def _create_activities(
     policy = PublishPolicy(docker.publish_address, allowed_ports, docker.network_pool)
     ports = HostPortAllocator(store.ledger, docker.port_range, policy)
     https_port = settings.gateway.https_port
+    contexts = PlacementContexts(store, node, settings.placement_context)
     planning_activities = PlanningActivities(
-        store, providers, ports, revisions, adapters.owner, node, utc_now, https_port, adapters.builder
+        store, providers, ports, revisions, adapters.owner, node, utc_now, https_port, adapters.builder, contexts
     )
     source_activities = SourceActivities(store, sources, secrets, adapters.builder, utc_now)
     analysis_activities = AnalysisActivities(store, analyzer)
@@ -707,6 +711,7 @@ def _create_api_context(
         allowed_hosts=(*settings.allowed_hosts, settings.api_address.host),
         region=settings.agent.region,
         datacenter=settings.agent.datacenter,
+        configured_policy=settings.scheduler.policy,
         host=HostMonitor(settings.resources, settings.data_dir),
         log=adapters.log,
     )

@@ -12,7 +12,9 @@ from iarnet.models.placement import Placement, PlacementDemand
 from iarnet.models.plan import WARNING_PREFIX
 from iarnet.models.provider import ProviderState
 from iarnet.models.resources import Resources
+from iarnet.models.scheduling import PlacementContext
 from iarnet.models.workflow_io import ChangeRequest
+from iarnet.placement.affinity import add_workloads, list_component_names
 from iarnet.placement.scheduler import list_unspread_demands, place_components, require_tunnels_for_spreading
 from iarnet.planning.data_location import find_data_locations, group_by_shared_volumes, pin_demand_to_data
 from iarnet.planning.dependency_graph import dependency_closure
@@ -46,7 +48,7 @@ async def find_image_architectures(
 class RevisionPlacer:
     """Places one revision for one request on some of the `candidates`.
 
-    `architectures` is the result of `find_image_architectures`.
+    `architectures` is the result of `find_image_architectures`. `context` lacks the application's own instances.
     """
 
     def __init__(
@@ -56,7 +58,9 @@ class RevisionPlacer:
         snapshot: AppStateSnapshot,
         candidates: Sequence[ProviderState],
         architectures: Mapping[str, tuple[str, ...]],
+        context: PlacementContext = PlacementContext(),
     ) -> None:
+        self._context = context
         self._architectures = architectures
         self._request = request
         self._revision = revision
@@ -135,6 +139,7 @@ class RevisionPlacer:
         placement = place_components(
             [[demands[name] for name in group] for group in group_by_shared_volumes(components)],
             states,
+            self._build_context(names),
             app=app,
             anchors=[snapshot.states[id] for id in sorted(anchors)],
             preferred={instance.provider_id for instance in self._instances},
@@ -146,11 +151,23 @@ class RevisionPlacer:
             require_tunnels_for_spreading(demand, chosen, states, app)
         borrowed = tuple(id for id in placement.provider_ids if snapshot.states[id].info.node_id)
         return placement.model_copy(update={"borrowed": borrowed}), [
-            *(f"{WARNING_PREFIX}{d.component} is not spread: only one node can run it" for d in unspread),
+            *(
+                f"{WARNING_PREFIX}{d.component} is not spread: only one {d.constraints.spread_domain} can run it"
+                for d in unspread
+            ),
             *dict.fromkeys(
                 f"{r.provider_id} refused {r.component or app}: {r.reason}" for r in self._request.refusals
             ),
         ]
+
+    def _build_context(self, names: Collection[str]) -> PlacementContext:
+        """Add the instances of the components outside `names`, which stay where they are."""
+        app, states = self._revision.app, self._snapshot.states
+        staying = (
+            i for i in self._instances if i.component not in names and self._revision.get_component(i.component)
+        )
+        located = ((states[i.provider_id].info.node_key, list_component_names(app, i.component)) for i in staying)
+        return add_workloads(self._context, located)
 
     def _is_newly_spread(self, name: str) -> bool:
         """Check whether this change asks for spreading. Otherwise it may be a failover, which takes what is left."""
@@ -174,6 +191,7 @@ class RevisionPlacer:
         refusals = (r for r in self._request.refusals if r.component in ("", component.name))
         demand = placement_demand(component, self._list_architectures(component)).model_copy(
             update={
+                "names": list_component_names(self._revision.app, component.name),
                 "current": current,
                 "has_grown": any(component.resources.minus(r) != Resources() for r in held),
                 "refused_by": tuple(refusal.provider_id for refusal in refusals),

@@ -119,7 +119,7 @@ async def get_provider(provider_id: PlainText, context: ContextDep) -> ProviderS
     dependencies=[require("provider.manage", "provider")],
 )
 async def patch_provider(provider_id: PlainText, body: ProviderChanges, context: ContextDep) -> ComputeResource:
-    """Change a registered provider's name, description, location, labels or credentials, without restarting it."""
+    """Change a registered provider's details, labels, attributes or credentials, without restarting it."""
     await edit_provider(context, provider_id, body)
     return await resources.get_resource(context, provider_id)
 

@@ -8,6 +8,7 @@ from api.schemas.requests import PlainText
 from iarnet.models.base import Timestamp, Value
 from iarnet.models.host import HostInfo
 from iarnet.models.provider import ProviderOrigin, ProviderType
+from iarnet.models.scheduling import StrictAttributes
 from iarnet.models.task import TaskResources, TaskState
 
 CheckName = Literal["settings", "connection", "prerequisites", "version", "permissions", "capacity"]
@@ -21,7 +22,7 @@ _Credential = Annotated[str, StringConstraints(max_length=500_000)]
 
 
 class ProviderChanges(Value):
-    """Changes to a registered provider. An omitted field is kept; `labels` replaces all labels.
+    """Changes to a registered provider. An omitted field is kept; `labels` and `attributes` replace all of theirs.
 
     `credentials` replaces credentials that the provider already has, such as `token` or `ssh_key`. They are tested
     first, and never returned.
@@ -31,6 +32,7 @@ class ProviderChanges(Value):
     description: _Description | None = None
     location: PlainText | None = None
     labels: _Labels | None = None
+    attributes: StrictAttributes | None = None
     credentials: dict[PlainText, _Credential] = Field(default={}, max_length=10, repr=False)
 
 

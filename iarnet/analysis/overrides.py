@@ -40,12 +40,24 @@ from iarnet.models.component import (
 )
 from iarnet.models.container import ContainerOptions
 from iarnet.models.listen_address import parse_host_ip
+from iarnet.models.scheduling import FAILURE_DOMAINS, parse_price
 from iarnet.models.variables import ALL_COMPONENTS, COMPOSE_SETTINGS, format_variable_key, parse_variable_key
 
 HEALTH_FIELDS = ("type", "path", "service", "port", "command", "interval", "timeout", "start_period", "retries")
 LIMIT_FIELDS = tuple(CircuitBreakerLimits.model_fields)
 EJECTION_FIELDS = ("after", "for", "percent")
-PLACEMENT_FIELDS = ("provider", "region", "labels", "pool", "spread")
+PLACEMENT_FIELDS = (
+    "provider",
+    "region",
+    "labels",
+    "pool",
+    "spread",
+    "policy",
+    "max_price",
+    "affinity",
+    "anti_affinity",
+    "data",
+)
 _INVALID_VALUE_HINT = "Set a different value, or an empty value to remove the override."
 _BACKING_KINDS = ("database", "cache", "queue")
 _GROUPS = {
@@ -308,7 +320,13 @@ def _override_placement(component: Component, field: str, value: str) -> Placeme
     facts = (component.placement or PlacementConstraints()).model_dump()
     items = [] if value.strip() == "any" else [item.strip() for item in value.split(",")]
     if field == "spread":
-        facts["spread"] = _parse_boolean(value)
+        facts["spread"] = value.strip() if value.strip() in FAILURE_DOMAINS else _parse_spread(value)
+    elif field == "policy":
+        facts["policy"] = value.strip() if items else None
+    elif field == "max_price":
+        facts["max_price"] = parse_price(value) if items else None
+    elif field in ("affinity", "anti_affinity", "data"):
+        facts[field] = items
     elif field == "pool":
         facts["pool"] = value.strip() if items else None
     elif field == "labels":
@@ -318,6 +336,13 @@ def _override_placement(component: Component, field: str, value: str) -> Placeme
     else:
         facts[f"{field}s"] = items
     return PlacementConstraints.model_validate(facts)
+
+
+def _parse_spread(value: str) -> bool:
+    try:
+        return _parse_boolean(value)
+    except ValueError as error:
+        raise ValueError(f"{error} The failure domains are {', '.join(FAILURE_DOMAINS)}.") from None
 
 
 def _parse_boolean(value: str) -> bool:

@@ -17,6 +17,8 @@ from iarnet.models.variables import SECRET_REFERENCE, format_variable_key
 _COMMAND_DETECTORS = ("iarnet.yaml", "procfile", "platforms", "render")
 _SHUTDOWN_FIELDS = ("drain_timeout_s", "stop_grace_period_s")
 
+_PLACEMENT_PREFERENCES = {"policy", "max_price", "affinity", "anti_affinity", "data"}
+
 
 def export_iarnet_yaml(analysis: Analysis, overrides: AppOverrides) -> tuple[str, tuple[str, ...]]:
     """Return the text of an `iarnet.yaml`, and notes on what the format cannot express.
@@ -61,6 +63,7 @@ def _export_component(component: Component, analysis: Analysis, overrides: AppOv
                 "labels": placement.labels,
                 "pool": placement.pool,
                 "spread": placement.spread or None,
+                **placement.model_dump(mode="json", include=_PLACEMENT_PREFERENCES),
             }
         ),
         "limits": component.limits and component.limits.model_dump(exclude_none=True),

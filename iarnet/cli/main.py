@@ -38,6 +38,7 @@ from iarnet.cli.commands import (
     registries,
     repository,
     run,
+    scheduler,
     secrets,
     task_files,
     task_templates,
@@ -71,6 +72,7 @@ HELP_SECTIONS = {
         "node",
         "providers",
         "pools",
+        "scheduler",
         "registries",
         "network",
         "peers",
@@ -234,6 +236,7 @@ def _build_app() -> typer.Typer:
     for group in (
         _build_tasks_group(),
         *(_build_allocations_group(), _build_pools_group()),
+        _build_scheduler_group(),
         _build_group(
             "apps",
             "List and describe applications.",
@@ -370,6 +373,13 @@ def _build_allocations_group() -> typer.Typer:
         create=allocations.create_allocation,
         renew=allocations.renew_allocation,
         release=allocations.release_allocation,
+    )
+
+
+def _build_scheduler_group() -> typer.Typer:
+    summary = "Show and set the placement policy."
+    return _build_group(
+        "scheduler", summary, ls=scheduler.list_policies, set=scheduler.set_policy, reset=scheduler.reset_policy
     )
 
 

@@ -147,7 +147,7 @@ def _convert_spec(entries: Mapping[str, YamlNode]) -> SpecFields:
 
 def _to_json(node: YamlNode, *, as_text: bool) -> Any:
     if isinstance(node.value, dict):
-        return {key: _to_json(value, as_text=as_text) for key, value in node.value.items()}
+        return {key: _to_json(each, as_text=as_text and key != "max_price") for key, each in node.value.items()}
     if isinstance(node.value, list):
         return [_to_json(value, as_text=as_text) for value in node.value]
     return node.raw if as_text else node.value

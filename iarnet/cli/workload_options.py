@@ -9,6 +9,7 @@ from typing import Annotated, Any
 import typer
 
 from iarnet.cli.arguments import parse_key_values
+from iarnet.cli.placement_options import require_policy
 from iarnet.cli.session import CliSession
 from iarnet.cli.task_fields import SpecFields, merge_fields, parse_quantity_options
 from iarnet.cli.variables import parse_assignments, read_env_files
@@ -56,6 +57,19 @@ class WorkloadOptions:
     labels: Annotated[
         _Texts, typer.Option("--label", metavar="KEY=VALUE", help="Run on a provider with this label. Repeatable.")
     ] = None
+    policy: Annotated[_Text, typer.Option(metavar="NAME", help="Placement policy. See `iarnet scheduler ls`.")] = None
+    max_price: Annotated[
+        float | None, typer.Option(metavar="PRICE", help="Most to pay per hour. The lowest quote wins.")
+    ] = None
+    affinity: Annotated[
+        _Texts, typer.Option(metavar="WORKLOAD|KEY=VALUE", help="Prefer its node, or this label. Repeatable.")
+    ] = None
+    anti_affinity: Annotated[
+        _Texts, typer.Option(metavar="WORKLOAD|KEY=VALUE", help="Never use its node, or this label. Repeatable.")
+    ] = None
+    data: Annotated[
+        _Texts, typer.Option(metavar="NAME", help="Prefer a provider with this dataset or volume. Repeatable.")
+    ] = None
 
     def to_fields(self, session: CliSession) -> SpecFields:
         """Convert the options that were given to fields of a `TaskSpec`. Raises `InvalidInput`."""
@@ -63,6 +77,11 @@ class WorkloadOptions:
             "providers": self.providers or None,
             "regions": self.regions or None,
             "pool": self.pool,
+            "policy": None if self.policy is None else require_policy(self.policy, "--policy"),
+            "max_price": self.max_price,
+            "affinity": self.affinity or None,
+            "anti_affinity": self.anti_affinity or None,
+            "data": self.data or None,
             "labels": parse_key_values(self.labels, "--label", example="gpu=a100"),
         }
         # One layer for each group of options.

@@ -23,6 +23,7 @@ from iarnet.config.gossip import GossipSettings
 from iarnet.config.host import HostMonitorSettings
 from iarnet.config.kubernetes import KubernetesSettings
 from iarnet.config.network import NetworkSettings
+from iarnet.config.scheduler import SchedulerSettings
 from iarnet.config.sections import (
     AnalysisSettings,
     BuildSettings,
@@ -60,6 +61,7 @@ from iarnet.config.tasks import TaskSettings
 from iarnet.errors import InvalidConfig
 from iarnet.models.base import Value
 from iarnet.models.quantity import Millis, format_milli_units, format_size
+from iarnet.models.scheduling import NodeLocation, PlacementContext, ProviderAttributes
 
 
 class Settings(Value):
@@ -115,6 +117,8 @@ class Settings(Value):
     network: NetworkSettings = NetworkSettings()
     sharing: SharingSettings = SharingSettings()
     tasks: TaskSettings = TaskSettings()
+    scheduler: SchedulerSettings = SchedulerSettings()
+    provider_attributes: ProviderAttributes = ProviderAttributes()
     gossip: GossipSettings = GossipSettings()
     temporal: TemporalSettings = TemporalSettings()
     docker: DockerSettings = DockerSettings()
@@ -162,6 +166,15 @@ class Settings(Value):
     def shares_store(self) -> bool:
         """Whether other nodes may use the same database."""
         return not self.database_url.startswith("sqlite")
+
+    @property
+    def placement_context(self) -> PlacementContext:
+        """The configured policy and the node's location."""
+        agent, own = self.agent, self.provider_attributes
+        here = NodeLocation(
+            region=agent.region, datacenter=agent.datacenter, latitude=own.latitude, longitude=own.longitude
+        )
+        return PlacementContext(policy=self.scheduler.policy, location=here)
 
     @property
     def address_file(self) -> Path:

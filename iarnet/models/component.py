@@ -190,7 +190,7 @@ class PlacementConstraints(Value):
         affinity: Prefer providers with these labels (`KEY=VALUE`), and nodes that run these workloads (the name or
             ID of a task, `APP` or `APP/COMPONENT`).
         anti_affinity: Never use providers with these labels, or nodes that run these workloads.
-        data: Prefer providers that have these datasets or volumes (`APP/VOLUME`).
+        data: Prefer providers that have these datasets, AI models or volumes (`APP/COMPONENT/VOLUME`).
     """
 
     providers: tuple[_PlacementText, ...] = Field(default=(), max_length=64)

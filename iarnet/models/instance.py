@@ -35,7 +35,8 @@ class InstanceSpec(Value):
     With `task_files`, the instance has the directories of `TaskFiles`, which are staged before it is deployed.
     `workload` tells how to interpret `image` and `command`; only tasks are anything but containers. Every port of
     a task is published, and the provider allocates the host ports that are not set. `allocation` tells a peer
-    from which of the borrower's allocations a task takes its resources.
+    from which of the borrower's allocations a task takes its resources. A peer refuses to create an instance for
+    which it quotes more than `max_price`.
     """
 
     name: str = Field(pattern=r"^[a-z0-9][a-z0-9-]{0,120}$")
@@ -69,6 +70,7 @@ class InstanceSpec(Value):
     task_files: bool = False
     allocation: str | None = Field(default=None, pattern=r"^[a-z0-9][a-z0-9-]{0,120}$")
     vm: VmOptions = VmOptions()
+    max_price: float | None = Field(default=None, ge=0)
 
     @property
     def spec_hash(self) -> str:
@@ -76,7 +78,7 @@ class InstanceSpec(Value):
 
         `name`, `revision`, `epoch`, `owner` and `network_size` identify the deployment, not the workload, and are
         excluded. So is `gateway_hosts`: a component added later is found by its alias, and a served one keeps its
-        address.
+        address. `max_price` applies only when an instance is created.
         """
         return compute_hash(self)
 

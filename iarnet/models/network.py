@@ -8,6 +8,7 @@ from iarnet.models.base import Timestamp, Value
 from iarnet.models.devices import DeviceCounts, Devices, SupportedModels
 from iarnet.models.provider import ProviderCapabilities, ProviderStatus
 from iarnet.models.resources import Resources
+from iarnet.models.scheduling import ProviderAttributes
 
 PROTOCOL_VERSION = 1
 """Version of the protocol between members. Nodes with different versions refuse each other's connections."""
@@ -58,6 +59,7 @@ class AdvertisedProvider(Value):
     architecture: _Text = ""
     labels: Annotated[dict[_Text, _Text], Field(max_length=32)] = {}
     capabilities: ProviderCapabilities = ProviderCapabilities()
+    attributes: ProviderAttributes = ProviderAttributes()
     share: Resources | None = Field(default=None, description="The most that one member may reserve.")
     total: Resources = Resources()
     available: Resources = Resources()

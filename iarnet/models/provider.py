@@ -8,7 +8,7 @@ from iarnet.models.base import Timestamp, Value, require_number
 from iarnet.models.devices import DeviceGrant
 from iarnet.models.instance import Instance
 from iarnet.models.resources import Capacity, ProviderLimits, Resources
-from iarnet.models.scheduling import ProviderAttributes
+from iarnet.models.scheduling import ProviderAttributes, StrictAttributes
 from iarnet.models.sharing import split_remote_id
 from iarnet.models.workload import WorkloadType
 
@@ -183,6 +183,7 @@ class ProviderRegistration(Value):
     config: dict[str, str] = {}
     secrets: dict[str, str] = {}
     labels: dict[str, str] = {}
+    attributes: StrictAttributes = ProviderAttributes()
     limits: Annotated[ProviderLimits | None, BeforeValidator(_require_numbers)] = None
 
     @property

@@ -2,9 +2,9 @@
 
 from typing import Annotated, Literal, Self, get_args
 
-from pydantic import Field, StringConstraints, model_validator
+from pydantic import BeforeValidator, Field, StringConstraints, model_validator
 
-from iarnet.models.base import Value
+from iarnet.models.base import Value, require_number
 from iarnet.models.resources import GIB, Resources
 
 PolicyName = Literal[
@@ -22,6 +22,7 @@ PolicyName = Literal[
 ]
 POLICY_NAMES: tuple[PolicyName, ...] = get_args(PolicyName)
 FailureDomain = Literal["node", "datacenter", "region"]
+FAILURE_DOMAINS: tuple[FailureDomain, ...] = get_args(FailureDomain)
 MAX_PRICE = 1e9
 
 _DatasetName = Annotated[str, StringConstraints(pattern=r"^[A-Za-z0-9][A-Za-z0-9_.:-]{0,62}$")]
@@ -56,6 +57,17 @@ class ProviderAttributes(Value):
         return round(per_thousand / 1000 + resources.memory_bytes / GIB * self.memory_price, _PRICE_DIGITS)
 
 
+def _require_numbers(given: object) -> object:
+    for key, value in given.items() if isinstance(given, dict) else ():
+        if key != "datasets":
+            require_number(value)
+    return given
+
+
+StrictAttributes = Annotated[ProviderAttributes, BeforeValidator(_require_numbers)]
+"""Attributes in a request. Unlike in the settings, a number must not be a string."""
+
+
 class NodeLocation(Value):
     """Where a node is. The coordinates are in degrees."""
 
@@ -74,7 +86,7 @@ class PlacementContext(Value):
         location: That of the node that places.
         turns: The IDs of the providers that have had a placement, the most recent one last.
         workloads: The names of the workloads on each node, once per instance, by `ProviderInfo.node_key`.
-        volumes: The volumes on each provider as `{app}/{volume}`, by provider ID.
+        volumes: The volumes on each provider as `{app}/{component}/{volume}`, by provider ID.
     """
 
     policy: PolicyName = "default"
@@ -83,3 +95,11 @@ class PlacementContext(Value):
     turns: tuple[str, ...] = ()
     workloads: dict[str, tuple[str, ...]] = {}
     volumes: dict[str, tuple[str, ...]] = {}
+
+
+def parse_price(text: str) -> float:
+    """Convert text such as `0.25` to a price. Raises `ValueError`."""
+    try:
+        return float(text)
+    except ValueError:
+        raise ValueError(f"{text[:60]!r} is not a price, such as 0.25.") from None

@@ -129,8 +129,8 @@ class TaskSpec(Value):
         fixed = [port.host_port for port in self.ports if port.host_port]
         if len(set(fixed)) < len(fixed) or (fixed and self.count > 1):
             raise ValueError("a host port can be published only once; omit host_port to have one allocated")
-        if self.placement.spread:
-            raise ValueError("placement.spread does not apply to tasks")
+        if self.placement.spread and self.count == 1:
+            raise ValueError("placement.spread applies only to an array; set count")
         if self.allocation and self.placement != PlacementConstraints():
             raise ValueError("placement does not apply in an allocation, which has already been placed")
         if both := self.env.keys() & self.secrets.keys():
@@ -196,6 +196,7 @@ class TaskAttempt(Value):
     number: int
     provider_id: str
     instance: str
+    quote: float = Field(default=0.0, description="The price per hour that the provider quoted for it.")
     assigned_at: Timestamp
     deployed_at: Timestamp | None = None
     started_at: Timestamp | None = None
@@ -219,6 +220,7 @@ class Task(Value):
         dependencies: The IDs of the tasks that must succeed first.
         inputs: The stored files that `spec.inputs` stands for.
         index: Its position in an array, from 0.
+        array_id: The ID of the first element of its array; empty if it is not part of one.
         fingerprint: A hash of the submission, which detects a reused idempotency key.
         message: Why it waits, or what currently hinders it.
         error: Why it did not succeed.
@@ -232,6 +234,7 @@ class Task(Value):
     dependencies: tuple[str, ...] = ()
     inputs: tuple[ResolvedInput, ...] = ()
     index: int = 0
+    array_id: str = ""
     fingerprint: str = ""
     actor: str
     state: TaskState

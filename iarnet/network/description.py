@@ -169,6 +169,7 @@ def _advertise_provider(
             settings.docker.port_range,
             builds=settings.sharing.builds and info.type in ("docker", "vm"),
         ),
+        attributes=info.attributes,
         share=share,
         total=total,
         # GPUs are reserved, not measured, so their number does not fluctuate.

@@ -5,6 +5,22 @@ from collections.abc import Iterable, Mapping, Sequence
 from iarnet.models.placement import PlacementDemand
 from iarnet.models.provider import ProviderInfo
 from iarnet.models.scheduling import FailureDomain, PlacementContext
+from iarnet.models.task import Task
+
+
+def list_component_names(app: str, component: str) -> tuple[str, ...]:
+    """Return the terms that match an instance of a component, the most specific one last."""
+    return app, f"{app}/{component}"
+
+
+def list_task_names(task: Task) -> tuple[str, ...]:
+    """Return the terms that match a task, and the name of its array if that is spread."""
+    return tuple(filter(None, (task.id, task.spec.name, build_array_name(task))))
+
+
+def build_array_name(task: Task) -> str:
+    """Return a name that the elements of an array share, or "" unless it is to be spread."""
+    return f"array:{task.array_id}" if task.spec.placement.spread else ""
 
 
 def matches_term(term: str, info: ProviderInfo, neighbors: Mapping[str, int]) -> bool:

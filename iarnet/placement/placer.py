@@ -147,7 +147,7 @@ class Placer:
     def _get_request(self, demand: PlacementDemand) -> Request:
         if known := self._known_demands.get(id(demand)):
             return known[1]
-        if (key := demand.model_dump_json()) not in self._requests:
+        if (key := demand.model_dump_json(exclude={"names"})) not in self._requests:
             self._requests[key] = Request([demand], self._context)
         self._known_demands[id(demand)] = demand, self._requests[key]  # holding the demand keeps its `id` unique
         return self._requests[key]

@@ -11,6 +11,7 @@ from iarnet.models.quantity import format_milli_units, format_size
 from iarnet.models.resources import Capacity, Resources
 from iarnet.models.task import Task, TaskSpec
 from iarnet.models.task_queue import QueueSnapshot
+from iarnet.placement.affinity import build_array_name
 from iarnet.placement.capacity import allocatable_resources, group_by_ledger
 from iarnet.placement.filters import find_provider_rejection
 from iarnet.placement.placer import Booking, Placer
@@ -34,10 +35,12 @@ def order_queue(tasks: Sequence[Task]) -> list[Task]:
     return sorted(tasks, key=lambda task: -task.spec.priority)
 
 
-def build_task_demand(spec: TaskSpec) -> PlacementDemand:
-    """Return a task's requirements for placement."""
+def build_task_demand(spec: TaskSpec, array: str = "") -> PlacementDemand:
+    """Return a task's requirements for placement. `array` is the result of `build_array_name`."""
     return PlacementDemand(
         component="task",
+        names=tuple(filter(None, (spec.name, array))),
+        array=array,
         resources=spec.resources.to_resources(),
         workload=spec.type,
         needs_disk_limit=spec.resources.storage_bytes > 0,
@@ -69,7 +72,7 @@ def plan_dispatch(snapshot: QueueSnapshot) -> list[QueueDecision]:
             reason = f"Waiting for a slot: tasks.max_concurrent is {max_concurrent}, and all slots are in use."
             decisions.append(QueueDecision(task.id, reason=reason))
             continue
-        demand = build_task_demand(task.spec)
+        demand = build_task_demand(task.spec, build_array_name(task))
         # Free capacity only shrinks during a pass, so a demand that did not fit needs no second look.
         if reason := reasons.get(key := demand.model_dump_json(), ""):
             decisions.append(QueueDecision(task.id, reason=reason))

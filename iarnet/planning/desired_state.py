@@ -194,6 +194,7 @@ def build_instance_specs(
             volumes=component.volumes,
             image_volumes=component.image_volumes,
             resources=component.resources,
+            max_price=component.placement.max_price if component.placement else None,
             health=clamp_health_check(component.health),
             user=component.user,
             capabilities=_capabilities(component),

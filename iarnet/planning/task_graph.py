@@ -43,6 +43,7 @@ def expand_submission(specs: Sequence[TaskSpec], key: str, actor: str, now: date
                 index=index,
                 fingerprint=fingerprint,
                 actor=actor,
+                array_id=elements[0] if spec.count > 1 else "",
                 state="queued",
                 created_at=now,
             )

@@ -125,7 +125,7 @@ class ProviderRegistry:
         return self._registrations.get(registration.id, registration) != registration
 
     async def update(self, registration: ProviderRegistration) -> None:
-        """Apply a registration's name, labels and credentials to its provider, if it was added.
+        """Apply a registration's name, labels, attributes and credentials to its provider, if it was added.
 
         Open connections stay open; new ones use the new credentials. Raises `NotFound` if a secret doesn't exist.
         """
@@ -133,7 +133,8 @@ class ProviderRegistry:
             return
         provider, directory = self._providers[registration.id], self._directories[registration.id]
         self._registrations[registration.id] = registration
-        provider.info = provider.info.model_copy(update={"name": registration.name, "labels": registration.labels})
+        edited = {"name": registration.name, "labels": registration.labels, "attributes": registration.attributes}
+        provider.info = provider.info.model_copy(update=edited)
         if registration.type in ("docker", "vm"):  # a cluster's client reads the secret store itself
             await self._docker.write_credentials(registration, Path(directory.name))
 
@@ -188,6 +189,7 @@ def registered_provider_info(registration: ProviderRegistration, node: str) -> P
         port=address.port or 0,
         home=node,
         labels=registration.labels,
+        attributes=registration.attributes,
     )
 
 

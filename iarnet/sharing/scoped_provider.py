@@ -174,6 +174,17 @@ class MemberScope:
                 hint="Remove the option, or run the component on one of the deploying node's own providers.",
             )
 
+    def _require_price(self, resources: Resources, max_price: float | None, component: str = "") -> None:
+        """Refuse a bid below the current quote. The borrower knows the prices only from gossip."""
+        quote = self.partition.shared.info.attributes.quote(resources)
+        if max_price is not None and quote > max_price:
+            raise ProviderRefused(
+                f"Node {self.leases.policy.node} quotes {quote:g} per hour, more than the maximum of {max_price:g}.",
+                where="placement.max_price",
+                component=component,
+                hint="Raise the maximum price, or use another provider.",
+            )
+
     async def _preview_task_lease(self) -> PeerLease:
         self.require_offered()
         if refusal := self.find_control_refusal(TASK_APP):
@@ -195,6 +206,8 @@ class MemberScope:
                 )
             if existing and is_task_app(existing.app) and existing.state in ("running", "exited", "lost"):
                 return existing  # a task runs once, and its resources may have been freed
+            if existing is None:
+                self._require_price(spec.resources, spec.max_price, spec.component)
             await accounting.reserve(lease, spec, exists=existing is not None)
             try:
                 # Commands from the image may run for longer than a reservation lasts.

@@ -27,6 +27,7 @@ from iarnet.models.plan import ChangeCause, Plan
 from iarnet.models.pool import Pool
 from iarnet.models.provider import ProviderRegistration, ProviderState
 from iarnet.models.resources import Resources
+from iarnet.models.scheduling import PolicyName
 from iarnet.models.sharing import PeerLease, Scope
 from iarnet.models.source import GitSource, SourceSnapshot
 from iarnet.models.task import Task, TaskKind, TaskLogLine, TaskState
@@ -396,6 +397,17 @@ class ProviderRepository(Protocol):
     async def claim_home(self, state: ProviderState) -> str:
         """Claim a provider for the node in `state`, and return its owning node. The first claim wins."""
         ...
+
+
+class SchedulerRepository(Protocol):
+    """Storage of the placement policies that were set while running, and of the order of placements."""
+
+    async def read(self, node: str) -> tuple[PolicyName | None, dict[str, datetime]]:
+        """Return a node's policy, if set, and when the ledger last added a lease of this node, by provider ID."""
+        ...
+
+    async def set_policy(self, node: str, policy: PolicyName | None) -> None:
+        """Store a node's policy, or with None, remove it."""
 
 
 class PeerRepository(Protocol):
@@ -917,6 +929,11 @@ class Store(Protocol):
     @property
     def providers(self) -> ProviderRepository:
         """Provider registrations and states."""
+
+    @property
+    def scheduler(self) -> SchedulerRepository:
+        """Placement policies and the order of placements."""
+        ...
 
     @property
     def peers(self) -> PeerRepository:

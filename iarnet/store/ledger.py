@@ -11,10 +11,12 @@ from iarnet.models.allocation import is_allocation_name
 from iarnet.models.lease import HostPort, Lease
 from iarnet.models.quantity import format_milli_units, format_size
 from iarnet.models.resources import Resources
+from iarnet.models.sharing import is_borrowed
 from iarnet.placement.capacity import group_by_ledger
 from iarnet.store import tables
 from iarnet.store.base import Clock
 from iarnet.store.database import Database
+from iarnet.store.scheduler import record_placements
 from iarnet.store.statements import delete_rows, select_rows
 
 _INCOMPRESSIBLE_RESOURCES = ("memory_bytes", "storage_bytes", "gpu_millis")
@@ -163,6 +165,8 @@ def reserve_leases(
     connection.execute(_EXPIRE, {"providers": sorted(set().union(*pools.values())), "now": now})
     held = {row.id: _row_to_lease(row) for row in connection.execute(_HELD, {"ids": requested, "now": now})}
     _require_same_app(requested, held)
+    placed = {lease.provider_id for id, lease in requested.items() if id not in held and not is_borrowed(lease.app)}
+    record_placements(connection, placed, now)
     # Members that have outlived an allocation hold other devices than it gets now.
     if returning := [id for id, x in requested.items() if id not in held and is_allocation_name(x.instance)]:
         connection.execute(_DETACH, {"ids": returning})

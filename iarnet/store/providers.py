@@ -21,7 +21,7 @@ from iarnet.store.statements import (
     select_rows,
     upsert_row,
 )
-from iarnet.store.tables import provider_states, provider_usage, registrations, usage_reports
+from iarnet.store.tables import last_placements, provider_states, provider_usage, registrations, usage_reports
 
 _REGISTRATIONS = select(registrations.c.registration).order_by(registrations.c.id)
 _STATES = select(provider_states.c.state).order_by(provider_states.c.id)
@@ -77,7 +77,8 @@ class SqlProviderRepository:
             for table in (registrations, provider_states):
                 delete_rows(connection, table, id=provider_id)
             delete_rows(connection, usage_reports, kind="provider", source=provider_id)
-            delete_rows(connection, provider_usage, provider_id=provider_id)
+            for table in (provider_usage, last_placements):
+                delete_rows(connection, table, provider_id=provider_id)
 
         await self._database.write(work)
 

@@ -20,6 +20,7 @@ from iarnet.store.peers import SqlPeerRepository
 from iarnet.store.pools import SqlPoolRepository
 from iarnet.store.providers import SqlProviderRepository
 from iarnet.store.revisions import SqlRevisionRepository
+from iarnet.store.scheduler import SqlSchedulerRepository
 from iarnet.store.secrets import SqlSecretRepository
 from iarnet.store.task_files import SqlTaskFileRepository
 from iarnet.store.task_logs import SqlTaskLogRepository
@@ -45,6 +46,7 @@ class SqlStore:
         self.volumes = SqlVolumeRepository(database)
         self.providers = SqlProviderRepository(database, clock)
         self.pools = SqlPoolRepository(database)
+        self.scheduler = SqlSchedulerRepository(database)
         self.peers = SqlPeerRepository(database, clock)
         self.ledger = SqlResourceLedger(database, clock)
         self.task_templates = SqlTaskTemplateRepository(database)

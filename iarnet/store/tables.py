@@ -225,6 +225,20 @@ registrations = Table(
     Column("registration", JsonDocument(ProviderRegistration), nullable=False),
 )
 
+scheduler_policies = Table(
+    "scheduler_policies",
+    metadata,
+    Column("node", Text, primary_key=True),
+    Column("policy", Text, nullable=False),
+)
+
+last_placements = Table(
+    "last_placements",
+    metadata,
+    Column("provider_id", Text, primary_key=True),
+    Column("placed_at", UtcDateTime, nullable=False),
+)
+
 provider_states = Table(
     "provider_states",
     metadata,

@@ -101,7 +101,8 @@ class SqlTaskRepository:
                 return False
             if task.needs_slot and connection.execute(_ACTIVE_COUNT).scalar_one() >= max_active:
                 return False
-            assigned = begin_attempt(task, id, now)
+            quote = provider.info.attributes.quote(task.spec.resources.to_resources())
+            assigned = begin_attempt(task, id, now).update_attempt(quote=quote)
             lease = build_task_lease(assigned)
             reserve_leases(connection, {lease.id: lease}, {id: allocatable_resources(provider)}, cpu_limited, now)
             _save(connection, assigned, notify=True)

@@ -1,17 +1,21 @@
 """The node's policy for tasks, and the interface to their workflows."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Protocol
 
 from iarnet.models.provider import ProviderInfo
 from iarnet.models.resources import Resources
+from iarnet.models.scheduling import PlacementContext
 from iarnet.models.task import Task, TaskNotice
 from iarnet.models.task_files import FileLimits
 
 
 @dataclass(frozen=True, kw_only=True)
 class TaskPolicy:
-    """The `tasks` settings, and the node that applies them. `owner` labels its instances."""
+    """The `tasks` settings, and the node that applies them. `owner` labels its instances.
+
+    `placement` has the configured placement policy and the node's location.
+    """
 
     node: str
     owner: str
@@ -23,6 +27,7 @@ class TaskPolicy:
     file_limits: FileLimits
     max_file_storage_bytes: int
     retention_s: float
+    placement: PlacementContext = field(default_factory=PlacementContext)
 
 
 class TaskWorkflows(Protocol):

@@ -19,6 +19,7 @@ from iarnet.placement.task_queue import plan_dispatch
 from iarnet.planning.node_selection import is_provider_stale
 from iarnet.planning.task_lifecycle import begin_attempt
 from iarnet.runtime import fault_injection
+from iarnet.scheduling.context import PlacementContexts
 from iarnet.store.base import Clock, Store
 from iarnet.tasks.allocation_queue import end_overdue_requests, start_members
 from iarnet.tasks.base import TaskPolicy, TaskReservations, TaskWorkflows
@@ -56,6 +57,7 @@ class TaskDispatcher:
         self._workflows = workflows
         self._policy = policy
         self._clock = clock
+        self._contexts = PlacementContexts(store, policy.node, policy.placement)
         self._dispatch_due = asyncio.Event()
         self._notices_due = asyncio.Event()
         self._pauses: dict[str, _Pause] = {}
@@ -148,6 +150,7 @@ class TaskDispatcher:
             max_concurrent=self._policy.max_concurrent,
             refusals=(*self._peers.refusals, *paused, *self._refuse_stale(states.values())),
             borrowed=await self._list_borrowed_tasks(),
+            context=await self._contexts.load_for_queue(known, active, queued, [*pending.values()]),
         )
 
     async def _start_members(self, members: Sequence[Task]) -> None:

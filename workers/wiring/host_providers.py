@@ -85,6 +85,8 @@ def describe_host_provider(settings: Settings, local_id: str, type: ProviderType
         home=settings.node_name,
         machine=node_mode.get_machine_id(settings),
         region=settings.agent.region,
+        datacenter=settings.agent.datacenter,
+        attributes=settings.provider_attributes,
         supported_models=settings.agent.supported_models,
         architecture=parse_architecture({"Architecture": platform.machine()}),
     )

@@ -42,6 +42,7 @@ class NodeClusters:
             type="kubernetes",
             origin="external",
             home=self.settings.node_name,
+            attributes=self.settings.provider_attributes,
         )
 
     async def create_local(self) -> Provider:
@@ -69,7 +70,13 @@ class NodeClusters:
 
         def construct(info: ProviderInfo, client: "KubernetesClient", options: KubernetesOptions) -> Provider:
             agent = self.settings.agent
-            located = info.model_copy(update={"region": agent.region, "supported_models": agent.supported_models})
+            located = info.model_copy(
+                update={
+                    "region": agent.region,
+                    "datacenter": agent.datacenter,
+                    "supported_models": agent.supported_models,
+                }
+            )
             registries = create_registry_client(self.settings, self.secrets)
             images = ClusterImages(info.id, registries, options.registry or self.settings.builds.registry)
             return KubernetesProvider(

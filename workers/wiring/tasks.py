@@ -1,6 +1,7 @@
 """Connects the parts that run tasks."""
 
 import asyncio
+from dataclasses import replace
 
 from temporalio.client import Client
 
@@ -66,6 +67,7 @@ def create_task_service(
     policy = create_task_policy(
         settings.tasks, node=settings.node_name, owner=owner, shares_store=settings.shares_store
     )
+    policy = replace(policy, placement=settings.placement_context)
     dispatcher = TaskDispatcher(store, TemporalTaskWorkflows(client), PeerReservations(calls), policy, clock)
     return TaskService(store, providers, secrets, dispatcher, TaskJanitor(store, providers, owner), policy, clock)
 

@@ -30,6 +30,7 @@ from iarnet.models.component import (
 from iarnet.models.container import ContainerOptions
 from iarnet.models.edge import DependencyCondition, Edge
 from iarnet.models.resources import Resources
+from iarnet.models.scheduling import FAILURE_DOMAINS
 
 _FILE_NAMES = ("iarnet.yaml", "iarnet.yml")
 PORT_PROTOCOLS = ("http", "grpc", "websocket", "tcp", "udp")
@@ -306,8 +307,21 @@ def _placement(node: YamlNode) -> PlacementConstraints:
     if "pool" in spec:
         facts["pool"] = spec["pool"].text("pool")
     if "spread" in spec:
-        facts["spread"] = _boolean(spec["spread"], "spread")
+        facts["spread"] = _spread(spec["spread"])
+    if "policy" in spec:
+        facts["policy"] = spec["policy"].text("policy")
+    if "max_price" in spec:
+        facts["max_price"] = spec["max_price"].value
+    facts |= {key: _names(spec[key], key) for key in ("affinity", "anti_affinity", "data") if key in spec}
     return _validate(PlacementConstraints, facts, node)
+
+
+def _spread(node: YamlNode) -> bool | str:
+    if isinstance(node.value, bool):
+        return node.value
+    if node.text("spread") not in FAILURE_DOMAINS:
+        raise node.error(f"spread must be true or false, or one of {', '.join(FAILURE_DOMAINS)}.")
+    return node.raw
 
 
 def _names(node: YamlNode, label: str) -> tuple[str, ...]:
@@ -400,4 +414,15 @@ HEALTH_KEYS = ("type", "path", "service", "port", "command", "interval", "timeou
 HEALTH_TYPES = ("http", "grpc", "tcp", "command", "none")
 LIMIT_KEYS = tuple(CircuitBreakerLimits.model_fields)
 EJECTION_KEYS = ("after", "for", "percent")
-PLACEMENT_KEYS = ("provider", "region", "labels", "pool", "spread")
+PLACEMENT_KEYS = (
+    "provider",
+    "region",
+    "labels",
+    "pool",
+    "spread",
+    "policy",
+    "max_price",
+    "affinity",
+    "anti_affinity",
+    "data",
+)

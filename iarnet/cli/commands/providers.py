@@ -8,6 +8,7 @@ import typer
 from iarnet.cli.arguments import YesOption, confirm_action, parse_key_values
 from iarnet.cli.exit_codes import EXIT_FAILED
 from iarnet.cli.output import colorize_status, to_single_line
+from iarnet.cli.placement_options import AttributesOption, parse_attributes
 from iarnet.cli.session import CliSession, get_session
 from iarnet.errors import InvalidInput
 from iarnet.models.quantity import format_milli_units, format_size, parse_milli_units, parse_size
@@ -127,6 +128,7 @@ def add_provider(
     config: _ConfigOption = None,
     secrets: _SecretsOption = None,
     labels: _LabelsOption = None,
+    attributes: AttributesOption = None,
     limits: _LimitsOption = None,
     dry_run: _DryRunOption = False,
 ) -> None:
@@ -150,6 +152,8 @@ def add_provider(
         "labels": parse_key_values(labels, "--label"),
         "limits": _parse_limits(limits) if limits else None,
     }
+    if attributes:
+        body["attributes"] = parse_attributes(attributes)
     if dry_run:
         raise typer.Exit(0 if _test_connection(session, body) else EXIT_FAILED)
     found = session.client.post("providers", body=body)
@@ -172,6 +176,7 @@ def edit_provider(
     removed_labels: Annotated[
         list[str] | None, typer.Option("--remove-label", metavar="KEY", help="Remove a label. Repeatable.")
     ] = None,
+    attributes: AttributesOption = None,
     credentials: Annotated[
         list[str] | None,
         typer.Option(
@@ -179,7 +184,7 @@ def edit_provider(
         ),
     ] = None,
 ) -> None:
-    """Change a provider's details, labels or credentials.
+    """Change a provider's details, labels, attributes or credentials.
 
     New credentials are tested first. Running instances are not affected.
     """
@@ -191,6 +196,10 @@ def edit_provider(
         current = next((each["labels"] for each in registered if each["id"] == provider), None)
         kept = {} if current is None else _remove_labels(current, removed_labels or [])
         body["labels"] = kept | parse_key_values(labels, "--label")
+    if attributes:
+        registered = session.client.get("providers")["registrations"]
+        declared = next((each["attributes"] for each in registered if each["id"] == provider), None)
+        body["attributes"] = parse_attributes(attributes, declared)
     if credentials:
         body["credentials"] = _read_credentials(credentials, session.cwd)
     if not body:

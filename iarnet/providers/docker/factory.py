@@ -10,6 +10,7 @@ from iarnet.docker_engine.registries import CredentialLookup, find_no_credential
 from iarnet.docker_engine.ssh import SshLogin, SshTunnel
 from iarnet.errors import InvalidInput
 from iarnet.models.provider import ProviderInfo, ProviderRegistration
+from iarnet.models.scheduling import ProviderAttributes
 from iarnet.providers.base import LOCAL_PROVIDER_ID, SecretReader
 from iarnet.providers.docker.gateway_container import DEFAULT_BASE_IMAGE, GatewayImage
 from iarnet.providers.docker.machine import MachineProvider
@@ -46,6 +47,10 @@ class DockerOptions:
     """Finds the stored credentials of registries."""
     region: str = ""
     """The node's region, which placement constraints can require."""
+    datacenter: str = ""
+    """The node's datacenter."""
+    local_attributes: ProviderAttributes = field(default_factory=ProviderAttributes)
+    """What the settings declare about the engine on this machine."""
     supported_models: tuple[str, ...] = ()
     """The AI models that the node can serve."""
     local_labels: Mapping[str, str] = field(default_factory=dict)
@@ -62,7 +67,9 @@ class DockerProviderFactory:
 
     def create_local(self, info: ProviderInfo, url: str) -> DockerProvider:
         """Create the provider for the engine on this machine, without connecting to it."""
-        labeled = info.model_copy(update={"labels": dict(self._options.local_labels)})
+        labeled = info.model_copy(
+            update={"labels": dict(self._options.local_labels), "attributes": self._options.local_attributes}
+        )
         host_network = self._options.host_network
         connection = DockerEngineConnection(url, host_network=host_network)
         return self._create(labeled, connection, None if host_network else self._options.gateway_image)
@@ -119,7 +126,11 @@ class DockerProviderFactory:
     ) -> DockerProvider:
         return (MachineProvider if info.type == "vm" else DockerProvider)(
             info.model_copy(
-                update={"region": self._options.region, "supported_models": self._options.supported_models}
+                update={
+                    "region": self._options.region,
+                    "datacenter": self._options.datacenter,
+                    "supported_models": self._options.supported_models,
+                }
             ),
             connection,
             owner=self._owner,

@@ -129,6 +129,8 @@ def _describe_provider(
         node_id=peer.info.id,
         remote_id=provider.id,
         region=_clean_text(peer.info.region),
+        datacenter=_clean_text(peer.info.datacenter),
+        attributes=provider.attributes,
         trusted_with_secrets=is_trusted,
         peer_limit=_get_limit(provider),
         peer_device_limits=provider.device_share,

@@ -25,7 +25,7 @@ MODELS = (
     Ulimit,
     Volume,
 )
-NOT_HASHED = {InstanceSpec: {"name", "owner", "revision", "epoch", "gateway_hosts", "network_size"}}
+NOT_HASHED = {InstanceSpec: {"name", "owner", "revision", "epoch", "gateway_hosts", "network_size", "max_price"}}
 SPEC = InstanceSpec(
     name="iarnet-shop-web-r1-0",
     app="shop",

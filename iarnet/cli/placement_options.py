@@ -1,0 +1,46 @@
+"""Options that select a placement policy, or declare the attributes of a provider."""
+
+from typing import Annotated, Any
+
+import typer
+
+from iarnet.cli.arguments import parse_key_values
+from iarnet.errors import InvalidInput
+
+AttributesOption = Annotated[
+    list[str] | None,
+    typer.Option(
+        "--attribute",
+        metavar="KEY=VALUE",
+        help="Attribute for placement policies, such as core_price=0.02. An empty value resets it. Repeatable.",
+    ),
+]
+
+
+def require_policy(name: str, where: str) -> str:
+    """Return the name of a policy, or raise `InvalidInput` with all names."""
+    from iarnet.models.scheduling import POLICY_NAMES
+
+    if name not in POLICY_NAMES:
+        raise InvalidInput(f"Unknown policy `{name}`.", where=where, hint=f"Use one of: {', '.join(POLICY_NAMES)}.")
+    return name
+
+
+def parse_attributes(texts: list[str] | None, current: dict[str, Any] | None = None) -> dict[str, Any]:
+    """Return a provider's attributes as JSON values, with `KEY=VALUE` changes to `current`. Raises `InvalidInput`."""
+    from pydantic import ValidationError
+
+    from iarnet.models.scheduling import ProviderAttributes
+
+    given = parse_key_values(texts, "--attribute", example="core_price=0.02")
+    hint = f"The attributes are: {', '.join(ProviderAttributes.model_fields)}."
+    if unknown := given.keys() - ProviderAttributes.model_fields.keys():
+        raise InvalidInput(f"Unknown attribute `{min(unknown)}`.", where="--attribute", hint=hint)
+    kept = {key: value for key, value in (current or {}).items() if key not in given}
+    changed = {key: text.split(",") if key == "datasets" else text for key, text in given.items() if text}
+    try:
+        return ProviderAttributes.model_validate(kept | changed).model_dump(mode="json", exclude_defaults=True)
+    except ValidationError as error:
+        first = error.errors()[0]
+        message = ": ".join([*map(str, first["loc"][:1]), first["msg"].removeprefix("Value error, ")])
+        raise InvalidInput(f"{message}.", where="--attribute", hint="Correct the value.") from None

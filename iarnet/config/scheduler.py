@@ -1,0 +1,14 @@
+"""Settings of the scheduler."""
+
+from pydantic import Field
+
+from iarnet.models.base import Value
+from iarnet.models.scheduling import PolicyName
+
+
+class SchedulerSettings(Value):
+    """How this node chooses among the providers that can run a workload."""
+
+    policy: PolicyName = Field(
+        default="default", description="placement policy, unless `iarnet scheduler set` or a workload selects one"
+    )

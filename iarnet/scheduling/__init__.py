@@ -1,0 +1,1 @@
+"""What the scheduler reads from the store. The decisions themselves are in `iarnet.placement`."""
