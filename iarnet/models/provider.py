@@ -41,6 +41,7 @@ class ProviderCapabilities(Value):
         app_networks: It implements `AppNetworks`.
         exec: It implements `Exec`.
         port_inspection: It implements `PortInspection`.
+        port_forwarding: It implements `PortForwarding`.
         container_options: The fields of `ContainerOptions` that a component may set; null means all.
         gateway: A gateway serves its instances. Requires `app_networks` and `publish_ports`.
         native_services: It implements `NativeServices`: the platform's own services carry its traffic.
@@ -65,6 +66,7 @@ class ProviderCapabilities(Value):
     app_networks: bool = True
     exec: bool = True
     port_inspection: bool = True
+    port_forwarding: bool = False
     container_options: tuple[str, ...] | None = None
     gateway: bool = False
     native_services: bool = False

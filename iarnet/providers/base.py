@@ -7,6 +7,7 @@ The contract tests in `tests/contract/` run against every implementation.
 """
 
 from collections.abc import AsyncGenerator, AsyncIterator, Callable, Sequence
+from contextlib import AbstractAsyncContextManager
 from pathlib import Path
 from typing import IO, Any, Protocol, runtime_checkable
 
@@ -206,6 +207,19 @@ class ExecSession(Protocol):
 
     def close(self) -> None:
         """Close the connection to the command."""
+
+
+class ByteStream(Protocol):
+    """One end of a TCP connection. All methods raise `OSError` or `IarnetError` once it is lost."""
+
+    async def send(self, data: bytes) -> None:
+        """Send data, and wait while the other end does not read."""
+
+    async def close_send(self) -> None:
+        """Tell the other end that no data follows. Receiving continues."""
+
+    async def receive(self) -> bytes | None:
+        """Return the next data, or None after the end."""
 
 
 class Provider(Protocol):
@@ -444,6 +458,20 @@ class PortInspection(Protocol):
 
         Raises:
             NotFound: The instance doesn't exist.
+        """
+        ...
+
+
+class PortForwarding(Protocol):
+    """Connections to ports that are not published. Declared by `capabilities.port_forwarding`."""
+
+    def connect(self, name: str, port: int) -> AbstractAsyncContextManager[ByteStream]:
+        """Connect to a TCP port of an instance for the block.
+
+        Raises:
+            NotFound: The instance doesn't exist.
+            Conflict: The instance is not running.
+            NotReady: The connection was refused. A provider that cannot tell yields a stream that ends at once.
         """
         ...
 

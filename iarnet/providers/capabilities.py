@@ -18,6 +18,7 @@ from iarnet.providers.base import (
     ImageSource,
     ImageStore,
     NativeServices,
+    PortForwarding,
     PortInspection,
     Provider,
     RegistryImages,
@@ -109,6 +110,13 @@ def require_exec(provider: Provider) -> Exec:
     if not provider.info.capabilities.exec:
         raise _unsupported_error(provider, "running commands in instances")
     return cast(Exec, provider)
+
+
+def require_port_forwarding(provider: Provider) -> PortForwarding:
+    """Return the provider's connections to instances. Raises `ProviderRefused`."""
+    if not provider.info.capabilities.port_forwarding:
+        raise _unsupported_error(provider, "forwarding ports")
+    return cast(PortForwarding, provider)
 
 
 def _unsupported_error(provider: Provider, feature: str) -> ProviderRefused:

@@ -12,8 +12,8 @@ from iarnet.models.provider import ProviderEvent, ProviderHealth, UsageSample
 from iarnet.models.reconciliation import ManagedResource
 from iarnet.models.resources import Capacity
 from iarnet.models.traffic import AppNetwork
-from iarnet.providers.base import ContainerProvider, ExecSession, ImageSource
-from iarnet.providers.capabilities import require_disk_measurement, require_task_files
+from iarnet.providers.base import ByteStream, ContainerProvider, ExecSession, ImageSource
+from iarnet.providers.capabilities import require_disk_measurement, require_port_forwarding, require_task_files
 
 T = TypeVar("T")
 
@@ -124,6 +124,13 @@ class ControlledProvider:
     ) -> ExecSession:
         """Start a command in an instance."""
         return await self._provider.execute(await self._require_instance(name), command, stdin=stdin, tty=tty)
+
+    @asynccontextmanager
+    async def connect(self, name: str, port: int) -> AsyncIterator[ByteStream]:
+        """Connect to a port of an instance."""
+        await self._require_instance(name)
+        async with require_port_forwarding(self._provider).connect(name, port) as stream:
+            yield stream
 
     async def logs(self, name: str, query: LogQuery) -> AsyncIterator[LogLine]:
         """Stream an instance's log."""

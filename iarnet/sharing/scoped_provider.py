@@ -28,7 +28,7 @@ from iarnet.models.resources import Capacity, Resources
 from iarnet.models.sharing import CAPACITY_WAIT_S, PeerLease, Scope, split_remote_id
 from iarnet.models.traffic import AppNetwork
 from iarnet.models.workload import TASK_APP, is_task_app
-from iarnet.providers.base import ContainerProvider, ExecSession, ImageSource
+from iarnet.providers.base import ByteStream, ContainerProvider, ExecSession, ImageSource
 from iarnet.providers.capabilities import (
     get_port_inspection,
     require_app_networks,
@@ -36,6 +36,7 @@ from iarnet.providers.capabilities import (
     require_exec,
     require_host_ports,
     require_image_store,
+    require_port_forwarding,
     require_task_files,
 )
 from iarnet.sharing.controlled_provider import ControlledProvider
@@ -373,6 +374,10 @@ class ScopedProvider:
     ) -> ExecSession:
         """Start a command in one of the scope's instances."""
         return await require_exec(self._provider).execute(_require_instance_name(name), command, stdin=stdin, tty=tty)
+
+    def connect(self, name: str, port: int) -> AbstractAsyncContextManager[ByteStream]:
+        """Connect to a port of one of the scope's instances. The borrower cannot name an address."""
+        return require_port_forwarding(self._provider).connect(_require_instance_name(name), port)
 
     def logs(self, name: str, query: LogQuery) -> AsyncIterator[LogLine]:
         """Stream the log of one of the scope's instances."""

@@ -3,7 +3,7 @@
 import asyncio
 import io
 from collections.abc import AsyncIterator, Awaitable, Callable
-from contextlib import AsyncExitStack
+from contextlib import AsyncExitStack, suppress
 from datetime import timedelta
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -28,8 +28,17 @@ from iarnet.models.instance import ExecResult, InstanceSpec, ListeningSocket, Lo
 from iarnet.models.provider import ProviderEvent
 from iarnet.models.reconciliation import ManagedResource
 from iarnet.models.resources import MIB, Resources
-from iarnet.providers.base import AppNetworks, Exec, ExecSession, HostPorts, ImageStore, PortInspection, Provider
-from iarnet.providers.capabilities import require_disk_measurement, require_task_files
+from iarnet.providers.base import (
+    AppNetworks,
+    Exec,
+    ExecSession,
+    HostPorts,
+    ImageStore,
+    PortForwarding,
+    PortInspection,
+    Provider,
+)
+from iarnet.providers.capabilities import require_disk_measurement, require_port_forwarding, require_task_files
 from iarnet.providers.exec_result import collect_exec_result
 from iarnet.providers.kubernetes.provider import CAPABILITIES
 from iarnet.providers.process.provider import PROCESS_CAPABILITIES
@@ -63,6 +72,7 @@ OPTIONAL_PROTOCOLS = {
     "app_networks": AppNetworks,
     "exec": Exec,
     "port_inspection": PortInspection,
+    "port_forwarding": PortForwarding,
 }
 PLATFORM_FEATURES = dict.fromkeys(("image_transfer", "volume_sizes"), True)
 """Behavior that tests can require, but that no capability declares, because no caller depends on it."""
@@ -645,6 +655,33 @@ async def test_execute_delivers_all_input_before_closing_stdin(harness: Provider
 
     assert (await asyncio.gather(give(), take()))[1] == lines
     session.close()
+
+
+@pytest.mark.remote
+@pytest.mark.requires("port_forwarding")
+async def test_connects_to_a_port_that_is_not_published(harness: ProviderHarness) -> None:
+    instance = await harness.provider.deploy(instance_spec(harness, ports=()))
+    await harness.provider.check_health()
+    if not harness.provider.info.capabilities.port_forwarding:
+        with pytest.raises(ProviderRefused):
+            require_port_forwarding(harness.provider)
+        return
+    await eventually(lambda: harness.provider.probe(instance.name, HTTP), lambda result: result.ready)
+    assert (await _exchange(harness, instance.name, PORT)).startswith(b"HTTP/1.")
+    with suppress(NotReady):
+        assert await _exchange(harness, instance.name, PORT + 1) == b""
+    await harness.exit_instance(instance.name, 0)
+    with pytest.raises(Conflict):
+        await _exchange(harness, instance.name, PORT)
+    with pytest.raises(NotFound):
+        await _exchange(harness, "iarnet-absent-web-r1-0", PORT)
+
+
+async def _exchange(harness: ProviderHarness, name: str, port: int) -> bytes:
+    async with asyncio.timeout(TIMEOUT_S), require_port_forwarding(harness.provider).connect(name, port) as stream:
+        await stream.send(b"GET / HTTP/1.0\r\n\r\n")
+        await stream.close_send()
+        return await stream.receive() or b""
 
 
 async def _output_chunks(session: ExecSession) -> AsyncIterator[bytes]:

@@ -73,7 +73,9 @@ class ContainerProber:
         if connection.tunnel and instance.address:
             # Through the tunnel, a gRPC check only tests the TCP connection.
             refusal_timeout_s = 0 if check.type == "http" else _REFUSAL_TIMEOUT_S
-            return await probe_port(check, instance.address, port, _ssh_dialer(connection.tunnel, refusal_timeout_s))
+            return await probe_port(
+                check, instance.address, port, create_ssh_dialer(connection.tunnel, refusal_timeout_s)
+            )
         published = next((p.host_port for p in instance.ports if p.port == port and p.host_port), None)
         # The engine binds no port for a container without a network, so another process could answer.
         if published and instance.address and connection.host:
@@ -159,7 +161,7 @@ def _read_host_socket_tables(pid: int, address: str) -> str | None:
         return None
 
 
-def _ssh_dialer(tunnel: SshTunnel, refusal_timeout_s: float) -> Dialer:
+def create_ssh_dialer(tunnel: SshTunnel, refusal_timeout_s: float) -> Dialer:
     """Return a dialer that connects from the engine's host over the open SSH connection.
 
     `ssh -W` reports a refused connection but not a successful one, so no refusal within `refusal_timeout_s` counts as

@@ -3,7 +3,7 @@
 import asyncio
 import time
 from collections.abc import AsyncGenerator, AsyncIterator, Callable, Sequence
-from contextlib import aclosing, suppress
+from contextlib import aclosing, asynccontextmanager, suppress
 from pathlib import Path
 from typing import IO, Any
 from weakref import WeakValueDictionary
@@ -34,7 +34,7 @@ from iarnet.models.resources import Capacity
 from iarnet.models.sharing import ImagePolicy
 from iarnet.models.traffic import AppNetwork
 from iarnet.observability.tracing import trace_methods
-from iarnet.providers.base import ImageSource, SecretReader
+from iarnet.providers.base import ByteStream, ImageSource, SecretReader
 from iarnet.providers.container_inputs import rewrite_fixed_addresses
 from iarnet.providers.docker import disk_usage, events, exec, logs, task_files
 from iarnet.providers.docker.borrowed_images import BorrowedImages
@@ -64,6 +64,7 @@ from iarnet.providers.docker.inventory import ResourceInventory, container_names
 from iarnet.providers.docker.local_routes import LocalRoutes
 from iarnet.providers.docker.names import DockerNames
 from iarnet.providers.docker.network import DockerNetworks
+from iarnet.providers.docker.port_forwarding import connect_container
 from iarnet.providers.docker.ports import HostPortChecker
 from iarnet.providers.docker.probe import ContainerProber
 from iarnet.providers.docker.stop import ContainerStopper
@@ -322,6 +323,13 @@ class DockerProvider:
         """Start a command in the instance's container, as `docker exec` does."""
         id = (await self._require_container(name))["Id"]
         return await exec.open_exec_session(self._engine, id, command, stdin=stdin, tty=tty)
+
+    @asynccontextmanager
+    async def connect(self, name: str, port: int) -> AsyncIterator[ByteStream]:
+        """Connect to a port of the container's own address."""
+        instance = instance_from_container(await self._require_container(name), self.info.id)
+        async with connect_container(self.connection, instance, port) as stream:
+            yield stream
 
     async def logs(self, name: str, query: LogQuery) -> AsyncIterator[LogLine]:
         """Stream the container's log, as `docker logs` does."""

@@ -108,6 +108,11 @@ class GuardedStream:
         async with self._connection.guard():
             await self._stream.send(data)
 
+    async def close_send(self) -> None:
+        """Tell the owner that no message follows."""
+        async with self._connection.guard():
+            await self._stream.close_send()
+
     async def receive(self, timeout_s: float | None = None) -> bytes | None:
         """Return the next message, or None after the last one."""
         async with self._connection.guard(timeout_s):

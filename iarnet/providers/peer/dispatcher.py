@@ -13,6 +13,7 @@ from iarnet.providers.peer.exec import serve_exec
 from iarnet.providers.peer.images import serve_image
 from iarnet.providers.peer.methods import (
     CALLS,
+    CONNECT,
     DEPLOY_WITH_FILES,
     ENSURE_IMAGE,
     EXECUTE,
@@ -20,12 +21,14 @@ from iarnet.providers.peer.methods import (
     FEEDS,
     Arguments,
     Call,
+    ConnectArguments,
     DeployArguments,
     ExecuteArguments,
     Feed,
     ImageArguments,
     InstanceArguments,
 )
+from iarnet.providers.peer.port_forwarding import serve_connection
 from iarnet.providers.peer.task_files import serve_deployment, serve_outputs
 
 
@@ -36,6 +39,7 @@ def register_provider_methods(methods: PeerMethods, scopes: ProviderScopes) -> N
     for feed in FEEDS:
         methods.add_stream(feed.name, partial(_answer_stream, scopes, feed.arguments, partial(_serve_feed, feed)))
     methods.add_stream(EXECUTE, partial(_answer_stream, scopes, ExecuteArguments, serve_exec))
+    methods.add_stream(CONNECT, partial(_answer_stream, scopes, ConnectArguments, serve_connection))
     methods.add_stream(ENSURE_IMAGE, partial(_answer_stream, scopes, ImageArguments, serve_image))
     methods.add_stream(DEPLOY_WITH_FILES, partial(_answer_stream, scopes, DeployArguments, serve_deployment))
     methods.add_stream(EXPORT_OUTPUTS, partial(_answer_stream, scopes, InstanceArguments, serve_outputs))

@@ -28,6 +28,7 @@ Arguments = TypeVar("Arguments", bound=Value)
 Result = TypeVar("Result")
 
 EXECUTE = "provider.execute"
+CONNECT = "provider.connect"
 ENSURE_IMAGE = "provider.ensure_image"
 DEPLOY_WITH_FILES = "provider.deploy_with_files"
 EXPORT_OUTPUTS = "provider.export_outputs"
@@ -149,6 +150,12 @@ class ExecuteArguments(InstanceArguments):
     command: tuple[str, ...] = Field(min_length=1)
     stdin: bool = False
     tty: bool = False
+
+
+class ConnectArguments(InstanceArguments):
+    """The arguments of `PortForwarding.connect`."""
+
+    port: int = Field(ge=1, le=65535)
 
 
 class HealthReport(Value):

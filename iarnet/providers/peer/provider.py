@@ -3,7 +3,7 @@
 import re
 import time
 from collections.abc import AsyncGenerator, AsyncIterator, Sequence
-from contextlib import aclosing
+from contextlib import AbstractAsyncContextManager, aclosing
 from typing import IO
 
 from pydantic import ValidationError
@@ -19,13 +19,14 @@ from iarnet.models.traffic import AppNetwork
 from iarnet.models.workload import build_task_instance_name, is_task_app
 from iarnet.network.base import CALL_TIMEOUT_S, PeerCalls
 from iarnet.observability.tracing import trace_methods
-from iarnet.providers.base import ImageSource, SecretReader
+from iarnet.providers.base import ByteStream, ImageSource, SecretReader
 from iarnet.providers.peer import methods, task_files
 from iarnet.providers.peer.codec import decode_reply, invalid_reply_error
 from iarnet.providers.peer.connection import PeerConnection
 from iarnet.providers.peer.exec import PeerExecSession
 from iarnet.providers.peer.images import send_image
 from iarnet.providers.peer.methods import Arguments, Feed, InstanceArguments, NoArguments, Result
+from iarnet.providers.peer.port_forwarding import open_peer_connection
 from iarnet.providers.peer.secrets import list_secret_names, read_secrets
 from iarnet.providers.staged_inputs import StagedInputs
 
@@ -181,6 +182,10 @@ class PeerProvider:
         session = PeerExecSession(self.connection, arguments)
         await session.wait_until_started()
         return session
+
+    def connect(self, name: str, port: int) -> AbstractAsyncContextManager[ByteStream]:
+        """Connect to a port of the instance through the peer."""
+        return open_peer_connection(self.connection, name, port)
 
     async def logs(self, name: str, query: LogQuery) -> AsyncIterator[LogLine]:
         """Stream the instance's log lines. Without `follow`, callers collect them, so the stream must end."""
