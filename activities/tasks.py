@@ -1,4 +1,4 @@
-"""The activities of the `RunTask` workflow, and the client that notifies it."""
+"""The activities of the `RunTask` and `GpuClaim` workflows, and the client that notifies them."""
 
 import asyncio
 from datetime import timedelta
@@ -10,7 +10,9 @@ from temporalio.service import RPCError, RPCStatusCode
 from activities.options import SHARED_TASK_QUEUE
 from iarnet.errors import NotFound, ProviderUnavailable, Unauthorized
 from iarnet.models.access import ACTOR_MEMO_KEY
+from iarnet.models.claim import SubmitClaimInput
 from iarnet.models.task import RunTaskRequest, SubmitTaskInput, Task, TaskKind, TaskNotice, TaskResult
+from iarnet.tasks.claims import ClaimService
 from iarnet.tasks.runner import TaskRunner
 from iarnet.tasks.service import TaskService
 
@@ -79,6 +81,13 @@ class TaskActivities:
         if request.is_reset:
             raise Unauthorized("A reset does not run a task again.", where=request.id, hint="Submit a new task.")
         await self._service.submit_with_id(request.id, request.spec, request.actor)
+
+    @activity.defn
+    async def submit_claim(self, request: SubmitClaimInput) -> None:
+        """Queue the claim of a workflow that was started directly in Temporal."""
+        if request.is_reset:
+            raise Unauthorized("A reset does not create a claim again.", where=request.id, hint="Create a new claim.")
+        await ClaimService(self._service).create(request.spec, request.actor, claim_id=request.id)
 
     @activity.defn
     async def stop_task(self, task_id: str) -> None:

@@ -29,6 +29,7 @@ from api.routes import (
     ca,
     change_notices,
     changes,
+    claims,
     code,
     codec,
     deployments,
@@ -65,6 +66,7 @@ from api.routes import (
     workflow_replay,
 )
 from api.routes.compat import application, balancing, deploy, nodes, resource, resource_form, status
+from api.routes.compat import claims as compat_claims
 from api.routes.compat import host as compat_host
 from api.routes.compat import tasks as compat_tasks
 from api.runs.status import WorkflowRunMonitor
@@ -83,6 +85,7 @@ TAGS = [
     {"name": "changes", "description": "Deploy, stop, scale, retry and roll back"},
     {"name": "deployments", "description": "Deployment history, revisions and instances"},
     {"name": "code", "description": "Source files, diffs, and edits that the node holds"},
+    {"name": "claims", "description": "Containers with GPUs that are kept running until they are released"},
     {"name": "tasks", "description": "Containers, processes and virtual machines that run to completion"},
     {"name": "runs", "description": "Workflow progress and replay"},
     {"name": "logs", "description": "Instance logs, build logs, exec and placement decisions"},
@@ -128,6 +131,7 @@ ROUTERS = (
     *(health.router, metrics.router, resource.router, application.router, nodes.router),
     deploy.router,
     compat_tasks.router,
+    compat_claims.router,
     *map(_create_compat_alias, _GATEWAY_ROUTERS),
     *(node.router, apps.router, app_analysis.router, repository_analysis.router, changes.router),
     *(deployments.router, runs.router, events.router, logs.router, exec.router, overrides.router, env.router),
@@ -146,6 +150,7 @@ ROUTERS = (
     leases.router,
     tasks.router,
     task_files.router,
+    claims.router,
     adoptions.router,
     code.router,
     codec.router,

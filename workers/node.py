@@ -624,6 +624,7 @@ def _create_activities(
             certificate_activities.delete_certificate_keys,
             gossip_activities.sync_discovered_providers,
             tasks.activities.submit_task,
+            tasks.activities.submit_claim,
             tasks.activities.stop_task,
         ],
         node_local=[

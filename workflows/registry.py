@@ -6,6 +6,7 @@ from workflows.certificate_watch import CertificateWatch
 from workflows.delete_app import DeleteApp
 from workflows.deploy_app import DeployApp
 from workflows.gossip import Gossip
+from workflows.gpu_claim import GpuClaim
 from workflows.health_watch import HealthWatch
 from workflows.import_app import ImportApp
 from workflows.lease import Lease
@@ -32,4 +33,5 @@ WORKFLOWS = (
     Gossip,
     Lease,
     RunTask,
+    GpuClaim,
 )

@@ -5,7 +5,7 @@ import os
 from collections.abc import Collection
 from importlib.metadata import version as installed_version
 from pathlib import Path
-from typing import Annotated, Any
+from typing import Annotated, Any, cast
 
 import typer
 from typer.core import TyperGroup, TyperOption
@@ -19,6 +19,7 @@ from iarnet.cli.commands import (
     apps,
     ca,
     changes,
+    claims,
     code,
     console,
     doctor,
@@ -62,7 +63,7 @@ _EPILOG = "Global options: --json, --server, --token, --config, --data-dir. See 
 HELP_SECTIONS = {
     "Deploy": ("deploy", "import", "branches", "analyze", "plan", "export", "retry", "rollback", "cancel", "code"),
     "Manage applications": ("start", "stop", "restart", "scale", "exec", "delete", "env", "secrets", "volumes"),
-    "Tasks": ("run", "tasks", "allocations"),
+    "Tasks": ("run", "tasks", "claims", "allocations"),
     "Inspect": ("apps", "status", "usage", "top", "logs", "events", "why", "replay"),
     "Traffic": ("domains", "routes", "endpoints", "ca"),
     "Node and providers": (
@@ -93,7 +94,8 @@ class RootCommandGroup(TyperGroup):
 
     def parse_args(self, ctx: Any, args: list[str]) -> list[str]:
         """Move global options to the front, then parse."""
-        options = (each for each in self.commands["run"].params if isinstance(each, TyperOption))
+        commands = (self.commands["run"], cast(TyperGroup, self.commands["claims"]).commands["create"])
+        options = (each for command in commands for each in command.params if isinstance(each, TyperOption))
         run_options = {name for option in options if not option.is_flag for name in option.opts}
         return super().parse_args(ctx, _hoist_global_options(args, run_options))
 
@@ -235,7 +237,7 @@ def _build_app() -> typer.Typer:
     root.command("run", cls=PlainHelpCommand, context_settings=options_first, epilog=_EPILOG)(run.run_task)
     for group in (
         _build_tasks_group(),
-        *(_build_allocations_group(), _build_pools_group()),
+        *(_build_claims_group(), _build_allocations_group(), _build_pools_group()),
         _build_scheduler_group(),
         _build_group(
             "apps",
@@ -395,6 +397,21 @@ def _build_pools_group() -> typer.Typer:
     )
 
 
+def _build_claims_group() -> typer.Typer:
+    group = _build_group(
+        "claims",
+        "Claim GPUs for containers that are kept running.",
+        ls=claims.list_claims,
+        get=claims.show_claim,
+        logs=claims.show_claim_logs,
+        release=claims.release_claims,
+        rm=claims.remove_claims,
+    )
+    options_first = {"allow_interspersed_args": False}
+    group.command("create", cls=PlainHelpCommand, context_settings=options_first, epilog=_EPILOG)(claims.create_claim)
+    return group
+
+
 def _build_group(name: str, summary: str, **commands: Any) -> typer.Typer:
     group = typer.Typer(
         name=name, help=f"{summary}\n\nThe default command is `ls`.", cls=DefaultListGroup, rich_markup_mode=None
@@ -407,14 +424,15 @@ def _build_group(name: str, summary: str, **commands: Any) -> typer.Typer:
 def _hoist_global_options(args: list[str], run_options: Collection[str]) -> list[str]:
     """Move global options to the front (`status shop --json` -> `--json status shop`).
 
-    Arguments after `--`, `exec` or the image of `run` are left in place. `run_options` are those that take a value.
+    Arguments after `--`, `exec` or the image of `run` and `claims create` are left in place. `run_options` are their
+    options that take a value.
     """
     front: list[str] = []
     rest: list[str] = []
     remaining = list(args)
     while remaining:
         arg = remaining.pop(0)
-        is_run = rest[:1] == ["run"]
+        is_run = rest[:1] == ["run"] or rest[:2] == ["claims", "create"]
         if arg == "--" or (arg == "exec" and not rest) or (is_run and not arg.startswith("-")):
             rest += [arg, *remaining]
             break

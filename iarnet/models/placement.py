@@ -37,6 +37,7 @@ class PlacementDemand(Value):
     needs_task_files: bool = False
     needs_volumes: bool = False
     needs_publish: bool = False
+    needs_port_forwarding: bool = False
     needs_secrets: bool = False
     is_built: bool = False
     architectures: tuple[str, ...] = ()

@@ -7,6 +7,7 @@ from pydantic import Field, StringConstraints, field_validator, model_validator
 from iarnet.errors import IarnetError
 from iarnet.models.allocation import AllocationTerms, build_allocation_name
 from iarnet.models.base import STRICT_NUMBER, ComponentName, StrictBoolean, Timestamp, Value, WorkflowRequest
+from iarnet.models.claim_state import ClaimState
 from iarnet.models.component import EnvName, PlacementConstraints
 from iarnet.models.container import DEFAULT_STOP_GRACE_PERIOD_S, ContainerPath
 from iarnet.models.devices import DeviceGrant, DeviceNeeds, is_grantable_amount
@@ -190,13 +191,14 @@ class TaskAttempt(Value):
     `outcome` is stored as soon as it is decided, before the instance is stopped or removed. With `is_retained`, the
     instance stays until the task is removed. `deployed_at` is stored before the instance is requested, so an attempt
     without it has not run. `ports` are published on the provider's host while the attempt runs.
-    `devices` are those that it was granted.
+    `devices` are those that it was granted. `instance_id` is the provider's own ID, once the instance has started.
     """
 
     number: int
     provider_id: str
     instance: str
     quote: float = Field(default=0.0, description="The price per hour that the provider quoted for it.")
+    instance_id: str = ""
     assigned_at: Timestamp
     deployed_at: Timestamp | None = None
     started_at: Timestamp | None = None
@@ -215,6 +217,7 @@ class Task(Value):
 
     Attributes:
         kind: Only the kind `task` is subject to `tasks.max_concurrent` and `tasks.timeout`.
+        claim: Set exactly for the kind `claim`, which keeps only its last attempts.
         spec: As submitted, with the node's defaults filled in, and without `depends_on`.
         terms: Set for the kind `allocation`.
         dependencies: The IDs of the tasks that must succeed first.
@@ -229,6 +232,7 @@ class Task(Value):
 
     id: TaskId
     kind: TaskKind = "task"
+    claim: ClaimState | None = None
     spec: TaskSpec
     terms: AllocationTerms | None = None
     dependencies: tuple[str, ...] = ()
@@ -256,7 +260,7 @@ class Task(Value):
         """The name of its next attempt's instance and lease."""
         if self.kind == "allocation":
             return build_allocation_name(self.id)
-        return build_task_instance_name(self.id, len(self.attempts) + 1)
+        return build_task_instance_name(self.id, self.next_attempt_number)
 
     @property
     def needs_slot(self) -> bool:
@@ -272,6 +276,11 @@ class Task(Value):
     def active_attempt(self) -> TaskAttempt | None:
         """The attempt that holds capacity now."""
         return self.attempts[-1] if self.state in ACTIVE_STATES else None
+
+    @property
+    def next_attempt_number(self) -> int:
+        """The number of the attempt that an assignment would begin."""
+        return self.attempts[-1].number + 1 if self.attempts else 1
 
     def update_attempt(self, **changes: object) -> "Task":
         """Return the task with fields of its last attempt replaced."""

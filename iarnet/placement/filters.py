@@ -84,6 +84,8 @@ def filter_by_capabilities(demands: Sequence[PlacementDemand], state: ProviderSt
             return f"{demand.component} needs a volume, but the provider does not support volumes"
         if demand.needs_publish and not supported.publish_ports:
             return f"{demand.component} publishes a port, but the provider cannot publish ports"
+        if demand.needs_port_forwarding and not supported.port_forwarding:
+            return f"{demand.component} has ports, which the provider cannot forward"
         if demand.needs_disk_limit and supported.disk_limit == "none":
             return f"{demand.component} has a disk limit, which the provider cannot enforce"
         if demand.needs_task_files and not supported.task_files:

@@ -4,12 +4,13 @@ from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
 from iarnet.errors import InsufficientCapacity
+from iarnet.models.claim_state import ClaimState
 from iarnet.models.placement import PlacementDemand, ProviderRejection
 from iarnet.models.pod_limits import find_user_refusal
 from iarnet.models.provider import ProviderState
 from iarnet.models.quantity import format_milli_units, format_size
 from iarnet.models.resources import Capacity, Resources
-from iarnet.models.task import Task, TaskSpec
+from iarnet.models.task import Task, TaskKind, TaskSpec
 from iarnet.models.task_queue import QueueSnapshot
 from iarnet.placement.affinity import build_array_name
 from iarnet.placement.capacity import allocatable_resources, group_by_ledger
@@ -35,16 +36,17 @@ def order_queue(tasks: Sequence[Task]) -> list[Task]:
     return sorted(tasks, key=lambda task: -task.spec.priority)
 
 
-def build_task_demand(spec: TaskSpec, array: str = "") -> PlacementDemand:
-    """Return a task's requirements for placement. `array` is the result of `build_array_name`."""
+def build_task_demand(spec: TaskSpec, array: str = "", claim: ClaimState | None = None) -> PlacementDemand:
+    """Return the requirements of a task or a claim for placement. `array` is the result of `build_array_name`."""
     return PlacementDemand(
-        component="task",
+        component="claim" if claim else "task",
         names=tuple(filter(None, (spec.name, array))),
         array=array,
         resources=spec.resources.to_resources(),
         workload=spec.type,
         needs_disk_limit=spec.resources.storage_bytes > 0,
         needs_publish=bool(spec.ports),
+        needs_port_forwarding=bool(claim and claim.options.ports),
         needs_task_files=spec.uses_files,
         needs_secrets=bool(spec.secrets),
         constraints=spec.placement,
@@ -72,7 +74,7 @@ def plan_dispatch(snapshot: QueueSnapshot) -> list[QueueDecision]:
             reason = f"Waiting for a slot: tasks.max_concurrent is {max_concurrent}, and all slots are in use."
             decisions.append(QueueDecision(task.id, reason=reason))
             continue
-        demand = build_task_demand(task.spec, build_array_name(task))
+        demand = build_task_demand(task.spec, build_array_name(task), task.claim)
         # Free capacity only shrinks during a pass, so a demand that did not fit needs no second look.
         if reason := reasons.get(key := demand.model_dump_json(), ""):
             decisions.append(QueueDecision(task.id, reason=reason))
@@ -107,14 +109,16 @@ def assume_peer_limit(state: ProviderState) -> ProviderState:
     return state.model_copy(update={"capacity": capacity, "managed_usage": Resources(), "peer_usage": peer_usage})
 
 
-def require_possible_fit(spec: TaskSpec, providers: Sequence[ProviderState]) -> None:
+def require_possible_fit(
+    spec: TaskSpec, providers: Sequence[ProviderState], kind: TaskKind = "task", claim: ClaimState | None = None
+) -> None:
     """Raise `InsufficientCapacity` with the nearest fit if no provider could run a task even if it were idle."""
-    demand = build_task_demand(spec)
+    demand = build_task_demand(spec, claim=claim)
     idle = [_make_idle(assume_peer_limit(state)) for state in providers if not state.info.adopted_origin_id]
     ranking = rank_providers([demand], idle)
     if ranking.scores:
         return
-    subject = f"Task {spec.name}" if spec.name else "The task"
+    subject = f"{kind.capitalize()} {spec.name}" if spec.name else f"The {kind}"
     if too_small := [s for s in idle if ranking.get_rejecting_filter(s.info.id) == "resources"]:
         nearest = min(too_small, key=lambda state: _measure_shortfall(demand.resources, state))
         reason = next(r.reason for r in ranking.rejections if r.provider_id == nearest.info.id)
@@ -127,7 +131,7 @@ def require_possible_fit(spec: TaskSpec, providers: Sequence[ProviderState]) -> 
     raise InsufficientCapacity(
         f"{subject} can run on no provider: {detail}.",
         where="placement",
-        hint="Change the task, or add a provider. See `iarnet providers ls` and `iarnet doctor`.",
+        hint=f"Change the {kind}, or add a provider. See `iarnet providers ls` and `iarnet doctor`.",
     )
 
 

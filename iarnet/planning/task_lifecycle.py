@@ -21,7 +21,7 @@ _APPLICATION_ADVICE = re.compile(
 
 def begin_attempt(task: Task, provider_id: str, now: datetime) -> Task:
     """Return a queued task with a new attempt on a provider."""
-    number = len(task.attempts) + 1
+    number = task.next_attempt_number
     instance = task.next_instance
     if task.terms and not task.terms.granted_at:
         expires_at = now + timedelta(seconds=task.terms.duration_s)

@@ -29,6 +29,7 @@ from iarnet.models.provider import ProviderState
 from iarnet.models.task import Task, TaskError, TaskOutcome
 from iarnet.models.workload import TASK_EPOCH
 from iarnet.planning import task_lifecycle as lifecycle
+from iarnet.planning.claim_lifecycle import end_claim_attempt
 from iarnet.providers.base import ImageSource, LingeringTasks, Provider, Providers
 from iarnet.providers.capabilities import (
     get_image_store,
@@ -165,11 +166,18 @@ class TaskRunner:
         # The node's own clock, because the timeout is measured with it.
         now = self.clock()
         ports = instance.ports
-        return await self.store.tasks.update(task.id, lambda current: lifecycle.mark_running(current, now, ports))
+        return await self.store.tasks.update(
+            task.id,
+            lambda current: lifecycle.mark_running(current, now, ports).update_attempt(instance_id=instance.id),
+        )
 
     async def _deploy(self, task: Task, spec: InstanceSpec, provider: Provider) -> Instance:
         if task.is_stop_requested:
             raise Cancelled(lifecycle.STOPPED.message)
+        if task.claim and task.claim.restart_at:
+            await self._await_unless_stopped(
+                task, asyncio.sleep((task.claim.restart_at - self.clock()).total_seconds())
+            )
         if image_store := get_image_store(provider):
             source = select_image_source(self.images, provider)
             await self._await_unless_stopped(task, image_store.ensure_image(spec.image, source))
@@ -287,6 +295,8 @@ class TaskRunner:
     def _check_deadline(self, task: Task) -> _Verdict | None:
         if task.is_stop_requested:
             return "stopped", lifecycle.STOPPED
+        if (attempt := task.attempts[-1]).outcome and attempt.error:  # a claim has been told to move
+            return attempt.outcome, attempt.error
         started_at, limit = task.attempts[-1].started_at or task.attempts[-1].deployed_at, task.spec.timeout_s
         if not (started_at and limit and self.clock() >= started_at + timedelta(seconds=limit)):
             return None
@@ -325,7 +335,8 @@ class TaskRunner:
                 outputs = lifecycle.describe_lost_outputs(lost)
                 await self.store.tasks.update(task_id, lambda current: lifecycle.record_outputs(current, outputs))
             return await self._end(await self._decide(task, ("stopped" if task.is_stop_requested else "lost", lost)))
-        message = f"Waiting for provider {id}, which does not respond. Stop the task to give up on it."
+        advice = "The claim moves if that continues." if task.claim else "Stop the task to give up on it."
+        message = f"Waiting for provider {id}, which does not respond. {advice}"
         await self.store.tasks.update(task_id, lambda current: current.model_copy(update={"message": message}))
         raise ProviderUnavailable(error.message, where=id, hint=error.hint)
 
@@ -350,7 +361,12 @@ class TaskRunner:
     async def _end(self, task: Task, *, is_retained: bool = False) -> Task:
         now = self.clock()
         ended = await self.store.tasks.update(
-            task.id, lambda current: lifecycle.end_attempt(current, now, is_retained=is_retained)
+            task.id,
+            lambda current: (
+                end_claim_attempt(current, now)
+                if current.claim
+                else lifecycle.end_attempt(current, now, is_retained=is_retained)
+            ),
         )
         self.dispatcher.resume_provider(task.attempts[-1].provider_id)
         return ended

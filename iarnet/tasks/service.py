@@ -1,7 +1,7 @@
 """Operations on tasks: submitting, stopping and removing them, and reading their output."""
 
 import asyncio
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from datetime import timedelta
@@ -48,6 +48,7 @@ class TaskService:
     def __post_init__(self) -> None:
         self.files = TaskFileService(self.store, self.policy, self.clock)
         self.allocations = AllocationService(self.store, self.clock)
+        self.on_claim_change: Callable[[], None] = lambda: None
 
     async def submit(self, submission: TaskSubmission, actor: str) -> list[Task]:
         """Queue the tasks of a submission, or return those of an earlier one with the same idempotency key.
@@ -84,15 +85,15 @@ class TaskService:
                 if spec.allocation:
                     await self.allocations.check_member(spec, states)
                 else:
-                    require_possible_fit(spec, states)
+                    require_possible_fit(spec, states, tasks[0].kind, tasks[0].claim)
             await self.files.check_inputs(tasks)
         stored = await self.store.tasks.submit([self._apply_defaults(task) for task in tasks])
-        self.dispatcher.wake()
+        self._announce(stored[0])
         return stored
 
     async def submit_allocation(self, spec: TaskSpec, terms: AllocationTerms, actor: str) -> Task:
         """Queue a request for capacity, or return the allocation of an earlier one with its ID. See `submit`."""
-        return (await self._submit([spec], [self.allocations.build(spec, terms, actor)]))[0]
+        return (await self.enqueue([spec], [self.allocations.build(spec, terms, actor)]))[0]
 
     async def release_allocation(self, allocation_id: str) -> Task:
         """End an allocation, and return it once it has ended or after 20 s. Raises `NotFound`."""
@@ -104,7 +105,7 @@ class TaskService:
         """Request that a task stops, without waiting for it. A finished task is unchanged. Raises `NotFound`."""
         now = self.clock()
         task = await self.store.tasks.update(task_id, lambda current: request_stop(current, now))
-        self.dispatcher.wake()
+        self._announce(task)
         return task
 
     async def wait(self, task_id: str, timeout_s: float) -> Task:
@@ -153,6 +154,11 @@ class TaskService:
                 await self.dispatcher.end_orphaned_workflows()
             except IarnetError as error:
                 log.warning("maintaining tasks failed", problem=error.message)
+
+    def _announce(self, task: Task) -> None:
+        self.dispatcher.wake()
+        if task.claim:
+            self.on_claim_change()
 
     def _apply_defaults(self, task: Task) -> Task:
         defaults = {"timeout_s": self.policy.timeout_s, "cleanup": self.policy.cleanup}

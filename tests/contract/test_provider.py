@@ -660,13 +660,13 @@ async def test_execute_delivers_all_input_before_closing_stdin(harness: Provider
 @pytest.mark.remote
 @pytest.mark.requires("port_forwarding")
 async def test_connects_to_a_port_that_is_not_published(harness: ProviderHarness) -> None:
-    instance = await harness.provider.deploy(instance_spec(harness, ports=()))
+    instance = await harness.provider.deploy(instance_spec(harness))
     await harness.provider.check_health()
     if not harness.provider.info.capabilities.port_forwarding:
         with pytest.raises(ProviderRefused):
             require_port_forwarding(harness.provider)
         return
-    await eventually(lambda: harness.provider.probe(instance.name, HTTP), lambda result: result.ready)
+    await _until_ready(harness, instance.name)
     assert (await _exchange(harness, instance.name, PORT)).startswith(b"HTTP/1.")
     with suppress(NotReady):
         assert await _exchange(harness, instance.name, PORT + 1) == b""

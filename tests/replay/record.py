@@ -164,6 +164,7 @@ async def record(recorder: Recorder) -> None:
     await record_gossip(recorder)
     await record_lease(recorder)
     await record_tasks(recorder)
+    await record_claims(recorder)
     await record_batches(recorder)
     await record_adoption(recorder)
 
@@ -180,6 +181,14 @@ async def record_batches(recorder: Recorder) -> None:
 async def record_tasks(recorder: Recorder) -> None:
     for name, spec in (("good", describe_script("true")), ("failed", describe_script("exit 1", retries=1))):
         await recorder.run(f"RunTask-{name}", "RunTask", f"task.{name}", {"id": name, "spec": spec})
+
+
+async def record_claims(recorder: Recorder) -> None:
+    good = {"container": describe_script("sleep 1", stop_grace_period_s=0), "ttl_s": 8}
+    failed = {"container": describe_script("true", image="iarnet.invalid/missing:1")}
+    for name, spec in (("expiring", good), ("missing", failed)):
+        case = "good" if spec is good else "failed"
+        await recorder.run(f"GpuClaim-{case}", "GpuClaim", f"gpu-claim.{name}", {"id": name, "spec": spec})
 
 
 async def record_reconcile(recorder: Recorder) -> None:

@@ -326,6 +326,6 @@ async def test_holder_keeps_an_input_after_it_expires(installation: Installation
 
 
 def test_only_watches_and_tasks_can_be_reset() -> None:
-    """`RunTask` acts only on the stored task, and a reset of it submits none."""
+    """`RunTask` and `GpuClaim` act only on the stored row, and a reset of them submits none."""
     names = {each.__name__ for each in WORKFLOWS}
-    assert names - {*WATCH_WORKFLOW_TYPES, "RunTask"} == SINGLE_RUN_WORKFLOWS
+    assert names - {*WATCH_WORKFLOW_TYPES, "RunTask", "GpuClaim"} == SINGLE_RUN_WORKFLOWS

@@ -15,8 +15,10 @@ from iarnet.secrets.base import SecretStore
 from iarnet.sharing.accounting import PeerAccounting
 from iarnet.store.base import Clock, Store
 from iarnet.tasks.base import TaskPolicy
+from iarnet.tasks.claim_controller import ClaimController
 from iarnet.tasks.dispatcher import TaskDispatcher
 from iarnet.tasks.janitor import TaskJanitor
+from iarnet.tasks.port_forwarder import ClaimPortForwarder
 from iarnet.tasks.runner import TaskRunner
 from iarnet.tasks.service import TaskService
 
@@ -46,10 +48,15 @@ class NodeTasks:
         dispatcher.on_dispatch = accounting.set_awaited_providers
         runner = TaskRunner(store, providers, images, secrets, dispatcher, self.janitor, policy, clock)
         self.activities = TaskActivities(self.service, runner)
+        forwarder = ClaimPortForwarder(
+            store.tasks, providers, node=policy.node, publish_address=settings.docker.publish_address
+        )
+        self._claims = ClaimController(self.service, forwarder, settings.tasks.claim_failover_delay_s)
+        self.service.on_claim_change = self._claims.wake
 
     async def run(self) -> None:
-        """Dispatch and maintain tasks until cancelled."""
-        await asyncio.gather(self.service.dispatcher.run(), self.service.run_maintenance())
+        """Dispatch and maintain tasks and claims until cancelled."""
+        await asyncio.gather(self.service.dispatcher.run(), self.service.run_maintenance(), self._claims.run())
 
 
 def create_task_service(

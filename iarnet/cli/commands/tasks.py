@@ -99,7 +99,7 @@ def show_queue(ctx: typer.Context) -> None:
     if session.output.json or not found["tasks"]:
         return session.output.print_result(found, f"No task is waiting. {summary}")
     rows = (
-        (task.id, _format_name(task), task.state, task.spec.priority, _format_limits(task.spec), task.message)
+        (task.id, _format_name(task), task.state, task.spec.priority, format_limits(task.spec), task.message)
         for task in _parse_tasks(found)
     )
     session.output.print_table(("id", "name", "state", "priority", "needs", "reason"), rows)
@@ -224,7 +224,7 @@ def _list_facts(task: Task) -> Iterator[tuple[str, str]]:
     if task.error:
         yield from (("Error", f"{task.error.message}  [{task.error.code}]"), ("Hint", task.error.hint))
     yield "Exit code", "" if task.exit_code is None else str(task.exit_code)
-    yield from (("Type", spec.type), ("Runs", format_workload(spec, None)), ("Limits", _format_limits(spec)))
+    yield from (("Type", spec.type), ("Runs", format_workload(spec, None)), ("Limits", format_limits(spec)))
     yield "Ports", format_ports(task)
     yield "Timeout", f"{spec.timeout_s:g}s" if spec.timeout_s else "none"
     yield from (("Retries", str(spec.retries)), ("Priority", str(spec.priority)))
@@ -252,7 +252,8 @@ def _format_name(task: Task) -> str:
     return label if (label := format_task_label(task)) != task.id else ""
 
 
-def _format_limits(spec: TaskSpec) -> str:
+def format_limits(spec: TaskSpec) -> str:
+    """Return the resources of a spec, as in `cpu 1, memory 256Mi`."""
     amounts = (
         f"{kind.partition('_')[0]} {(format_milli_units if kind.endswith('millis') else format_size)(amount)}"
         for kind, amount in spec.resources

@@ -19,6 +19,7 @@ from iarnet.models.provider import ProviderCapabilities, ProviderHealth
 from iarnet.providers.docker.gateway_container import GatewayImage
 from iarnet.providers.docker.host_network_interfaces import list_ipv4_interfaces
 from iarnet.providers.docker.network import ipam_gateway_address
+from iarnet.providers.docker.port_forwarding import can_forward_ports
 
 _TIMEOUT_S = 10.0
 _BIND_SERVICE = 10
@@ -57,7 +58,10 @@ async def check_engine_health(
         reachable=True, latency_s=latency_s, version=version["Version"], problem=problem, hint=hint
     )
     return health, _detected_fields(
-        info, gateway=local_gateway or remote_gateway, lowest_port=lowest_bindable_port() if local_gateway else 1
+        info,
+        gateway=local_gateway or remote_gateway,
+        lowest_port=lowest_bindable_port() if local_gateway else 1,
+        port_forwarding=can_forward_ports(engine.connection),
     )
 
 
@@ -67,12 +71,15 @@ def parse_architecture(info: dict[str, Any]) -> str:
     return _ARCHITECTURES.get(machine, machine)
 
 
-def _detected_fields(info: dict[str, Any], *, gateway: bool, lowest_port: int = 1) -> dict[str, Any]:
+def _detected_fields(
+    info: dict[str, Any], *, gateway: bool, lowest_port: int, port_forwarding: bool
+) -> dict[str, Any]:
     capabilities = ProviderCapabilities(
         gpu="nvidia" in (info.get("Runtimes") or {}),
         gateway=gateway,
         tunnels=gateway,
         lowest_port=lowest_port,
+        port_forwarding=port_forwarding,
         disk_limit="measured",
         task_files=True,
     )

@@ -1,14 +1,17 @@
 """docs/cli.md covers every command, option and exit code."""
 
+from dataclasses import fields
 from pathlib import Path
 
 import typer
 
 from iarnet.cli import exit_codes
 from iarnet.cli.main import GLOBAL_OPTIONS, app
+from iarnet.cli.workload_options import WorkloadOptions
 
 TEXT = (Path(__file__).parents[3] / "docs" / "cli.md").read_text()
 SAME_AS_UP = {"iarnet config"}
+SAME_AS_RUN = {("iarnet claims create", field.name) for field in fields(WorkloadOptions)}
 
 
 def commands(group=None, prefix="iarnet"):
@@ -30,6 +33,7 @@ def test_every_command_has_a_row_with_all_its_options():
         f"{name} {option}"
         for name, command in commands()
         for parameter in command.params
+        if (name, parameter.name) not in SAME_AS_RUN
         for option in parameter.opts
         if option.startswith("--") and option != "--help" and name not in SAME_AS_UP and option not in row_of(name)
     ]

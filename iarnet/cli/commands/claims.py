@@ -1,0 +1,221 @@
+"""The `claims` commands."""
+
+import re
+import time
+from collections.abc import Iterator
+from datetime import datetime
+from typing import Annotated, Any
+
+import typer
+
+from iarnet.cli.arguments import DetachOption, YesOption, confirm_action
+from iarnet.cli.commands.tasks import format_limits, format_workload, show_task_logs
+from iarnet.cli.output import to_single_line
+from iarnet.cli.session import CliSession, get_session
+from iarnet.cli.task_fields import merge_fields
+from iarnet.cli.vm_options import parse_published_port
+from iarnet.cli.workload_options import WorkloadOptions, expand_workload_options
+from iarnet.errors import Conflict, InstanceFailed, InvalidInput, error_from_details
+from iarnet.models.claim import Claim
+from iarnet.models.claim_state import ClaimEndpoint
+from iarnet.models.listen_address import join_host_port
+from iarnet.models.quantity import format_milli_units, format_uptime, parse_duration
+from iarnet.models.task import MAX_LOG_PAGE_LINES
+
+_POLL_S = 0.3
+
+_ClaimArgument = Annotated[str, typer.Argument(metavar="ID", help="Claim ID.", show_default=False)]
+_ClaimsArgument = Annotated[list[str], typer.Argument(metavar="ID...", help="Claim IDs.", show_default=False)]
+
+
+@expand_workload_options
+def create_claim(
+    ctx: typer.Context,
+    image: Annotated[str, typer.Argument(metavar="IMAGE", help="Container image.", show_default=False)],
+    command: Annotated[
+        list[str] | None,
+        typer.Argument(metavar="COMMAND...", help="Defaults to the image's command.", show_default=False),
+    ] = None,
+    *,
+    workload: WorkloadOptions,
+    publish: Annotated[
+        list[str] | None,
+        typer.Option(
+            "--publish",
+            "-p",
+            metavar="PORTS",
+            help="Forward a TCP port from the node's loopback: PORT or HOST_PORT:PORT. With 0.0.0.0:HOST_PORT:PORT, "
+            "from all interfaces. Repeatable.",
+        ),
+    ] = None,
+    ttl: Annotated[str | None, typer.Option(metavar="DURATION", help="End the claim after this time.")] = None,
+    idle_timeout: Annotated[
+        str | None, typer.Option(metavar="DURATION", help="End the claim once it has been idle for this time.")
+    ] = None,
+    idempotency_key: Annotated[
+        str | None, typer.Option(metavar="KEY", help="Repeating the command with this key shows the first claim.")
+    ] = None,
+    detach: Annotated[bool, typer.Option("--detach", "-d", help="Print the claim's ID and return at once.")] = False,
+) -> None:
+    """Start a container with GPUs, and keep it running.
+
+    Waits until the container runs. Ctrl-C does not release the claim. Options end at IMAGE.
+    """
+    session, words = get_session(ctx), command or []
+    container = {"image": image, "command": words[1:] if words[:1] == ["--"] else words}
+    spec = {
+        "container": merge_fields(container, workload.to_fields(session)),
+        "ports": [parse_published_port(text) for text in publish or ()],
+        "ttl_s": _parse_duration_option(ttl, "--ttl"),
+        "idle_timeout_s": _parse_duration_option(idle_timeout, "--idle-timeout"),
+    }
+    claim = _parse_claim(session.client.post("claims", body={"spec": spec, "idempotency_key": idempotency_key}))
+    if detach:
+        session.output.print_result(claim, claim.id)
+    else:
+        _print_claim(session, _wait_until_running(session, claim))
+
+
+def list_claims(
+    ctx: typer.Context,
+    show_all: Annotated[bool, typer.Option("--all", "-a", help="Include claims that have ended.")] = False,
+) -> None:
+    """List claims, newest first."""
+    session = get_session(ctx)
+    found = session.client.get("claims", finished=None if show_all else False)
+    if session.output.json or not found["claims"]:
+        return session.output.print_result(found, "No claims." if show_all else "No active claims; see --all.")
+    columns = ("id", "name", "phase", "node", "gpus", "ports", "runs", "reason")
+    return session.output.print_table(columns, (_format_row(_parse_claim(each)) for each in found["claims"]))
+
+
+def show_claim(ctx: typer.Context, claim_id: _ClaimArgument) -> None:
+    """Show a claim's phase, node, devices and ports."""
+    session = get_session(ctx)
+    _print_claim(session, _fetch_claim(session, claim_id))
+
+
+def show_claim_logs(
+    ctx: typer.Context,
+    claim_id: _ClaimArgument,
+    follow: Annotated[bool, typer.Option("--follow", "-f", help="Stream output until the claim ends.")] = False,
+    tail: Annotated[
+        int | None,
+        typer.Option("--tail", "-n", metavar="N", help="Start with the last N lines.", min=1, max=MAX_LOG_PAGE_LINES),
+    ] = None,
+) -> None:
+    """Show the output of a claim's containers."""
+    show_task_logs(ctx, _fetch_claim(get_session(ctx), claim_id).id, follow, tail)
+
+
+def release_claims(ctx: typer.Context, claim_ids: _ClaimsArgument, detach: DetachOption = False) -> None:
+    """Remove the containers of claims, and keep their output."""
+    session = get_session(ctx)
+    ids = [_fetch_claim(session, each).id for each in dict.fromkeys(claim_ids)]
+    claims = [_parse_claim(session.client.post("claims", id, "release")) for id in ids]
+    while not detach and not all(claim.finished_at for claim in claims):
+        time.sleep(_POLL_S)
+        claims = [claim if claim.finished_at else _fetch_claim(session, claim.id) for claim in claims]
+    session.output.print_result({"claims": claims}, "\n".join(f"{each.id} {each.status.phase}" for each in claims))
+
+
+def remove_claims(ctx: typer.Context, claim_ids: _ClaimsArgument, yes: YesOption = False) -> None:
+    """Release claims, and delete them with their output."""
+    session = get_session(ctx)
+    ids = [_fetch_claim(session, each).id for each in dict.fromkeys(claim_ids)]
+    confirm_action(session, f"Delete {', '.join(ids)} with all files in the container and all output?", yes=yes)
+    for id in ids:
+        session.client.post("claims", id, "release")
+    for id in ids:
+        # Polled here, because a long grace period would outlast the timeout of the request that deletes it.
+        while not _fetch_claim(session, id).finished_at:
+            time.sleep(_POLL_S)
+        session.client.delete("claims", id)
+        if not session.output.json:
+            session.output.print_text(f"Deleted claim {id}.")
+    session.output.print_result({"ids": ids, "removed": True})
+
+
+def _parse_duration_option(text: str | None, option: str) -> float | None:
+    try:
+        return None if text is None else parse_duration(text)
+    except ValueError as error:
+        raise InvalidInput(f"{option} {error}.", where=option, hint="For example: 8h.") from None
+
+
+def _parse_claim(found: Any) -> Claim:
+    return Claim.model_validate(found, extra="ignore")
+
+
+def _fetch_claim(session: CliSession, claim_id: str) -> Claim:
+    if not re.fullmatch("[a-z0-9]{1,32}", claim_id):
+        raise InvalidInput(f"Invalid claim ID `{claim_id}`.", where="ID", hint="List claims with `iarnet claims ls`.")
+    return _parse_claim(session.client.get("claims", claim_id))
+
+
+def _wait_until_running(session: CliSession, claim: Claim) -> Claim:
+    """Report each change until the claim runs and its ports are open. Raises the reason if it ends before."""
+    shown = ""
+    while claim.status.phase != "Running" or len(claim.status.endpoints) < len(claim.spec.ports):
+        status = claim.status
+        if status.error:
+            error = error_from_details(status.error.model_dump())
+            raise (
+                error
+                if error.code == status.error.code
+                else InstanceFailed(error.message, where=claim.id, hint=error.hint)
+            )
+        if claim.finished_at:
+            raise Conflict(f"Claim {claim.id} has ended. {status.reason}", where=claim.id, hint="Create another.")
+        place = f" on {status.node_name}" if status.node_name else ""
+        if shown != (text := f"Claim {claim.id} is {status.phase}{place}. {status.reason}".strip()):
+            session.output.print_note(to_single_line(shown := text))
+        time.sleep(_POLL_S)
+        claim = _fetch_claim(session, claim.id)
+    return claim
+
+
+def _print_claim(session: CliSession, claim: Claim) -> None:
+    facts = (f"{label + ':':<12}{to_single_line(text)}" for label, text in _list_facts(claim) if text)
+    session.output.print_result(claim, "\n".join(facts))
+
+
+def _list_facts(claim: Claim) -> Iterator[tuple[str, str]]:
+    spec, status = claim.spec, claim.status
+    yield from (("ID", claim.id), ("Name", spec.container.name or ""), ("Phase", status.phase))
+    yield from (("Reason", status.reason), ("Hint", status.error.hint if status.error else ""))
+    yield from (("Node", status.node_name), ("Provider", status.provider_id), ("Container", status.container_id))
+    yield "Devices", ", ".join(f"{each.device_id} ({format_milli_units(each.millis)})" for each in status.devices)
+    yield from (
+        ("Port", f"{_format_endpoint(each)} on {each.node}. {each.problem}".strip()) for each in status.endpoints
+    )
+    yield from (("Runs", format_workload(spec.container, None)), ("Limits", format_limits(spec.container)))
+    causes = [each.error.message for each in claim.attempts[:-1] if each.error]
+    yield "Restarts", f"{status.restarts}. {causes[-1]}" if causes else ""
+    if spec.idle_timeout_s:
+        yield "Idle", f"{format_uptime(status.idle_s or 0)} of {format_uptime(spec.idle_timeout_s)}"
+    yield "Created", f"{_format_time(claim.created_at)} by {claim.actor}"
+    yield (
+        ("Finished", _format_time(claim.finished_at))
+        if claim.finished_at
+        else ("Expires", _format_time(claim.expires_at))
+    )
+
+
+def _format_row(claim: Claim) -> tuple[object, ...]:
+    container, status = claim.spec.container, claim.status
+    return (
+        *(claim.id, container.name or "", status.phase, status.node_name),
+        format_milli_units(container.resources.gpu_millis),
+        ", ".join(_format_endpoint(each) for each in status.endpoints if not each.problem),
+        format_workload(container),
+        " ".join(filter(None, (status.reason, *(each.problem for each in status.endpoints)))),
+    )
+
+
+def _format_endpoint(endpoint: ClaimEndpoint) -> str:
+    return f"{join_host_port(endpoint.host_ip, endpoint.host_port)} -> {endpoint.port}"
+
+
+def _format_time(time: datetime | None) -> str:
+    return time.astimezone().strftime("%Y-%m-%d %H:%M:%S") if time else ""

@@ -1,0 +1,104 @@
+"""GPU claims: containers that hold devices and are kept running until they are released."""
+
+from typing import Annotated, Literal, Self
+
+from pydantic import Field, model_validator
+
+from iarnet.models.base import Timestamp, Value, WorkflowRequest
+from iarnet.models.claim_state import ClaimEnding, ClaimEndpoint, ClaimOptions
+from iarnet.models.devices import DeviceGrant
+from iarnet.models.task import IdempotencyKey, TaskAttempt, TaskError, TaskId, TaskSpec
+
+ClaimPhase = Literal["Pending", "Scheduled", "Running", "Terminating", "Failed", "Released"] | ClaimEnding
+"""`Pending` waits for capacity, and `Scheduled` holds it. `Failed` and the phases after it are final."""
+
+CONTAINER_FIELDS = frozenset(
+    {"name", "image", "command", "entrypoint", "env", "secrets", "working_dir", "user", "stop_grace_period_s"}
+    | {"resources", "devices", "placement", "priority"}
+)
+"""The fields of a `TaskSpec` that apply to a claim."""
+
+
+class ClaimSpec(ClaimOptions):
+    """The description of a claim.
+
+    Attributes:
+        container: As for a task of type `container`, without the fields for timeouts, retries, arrays, dependencies,
+            files and cleanup.
+    """
+
+    container: Annotated[TaskSpec, Field(examples=[{"image": "busybox:stable", "command": ["sleep", "86400"]}])]
+
+    @property
+    def options(self) -> ClaimOptions:
+        """The spec without its container."""
+        return ClaimOptions(**{name: getattr(self, name) for name in ClaimOptions.model_fields})
+
+    @model_validator(mode="after")
+    def _require_applicable_fields(self) -> Self:
+        for name, field in TaskSpec.model_fields.items():
+            if name not in CONTAINER_FIELDS and getattr(self.container, name) != field.default:
+                raise ValueError(f"container.{name} does not apply to a claim")
+        if self.container.placement.spread:
+            raise ValueError("container.placement.spread does not apply to a claim")
+        return self
+
+
+class ClaimSubmission(Value):
+    """A new claim. Repeating it with the same `idempotency_key` returns the first one, as long as that exists."""
+
+    spec: ClaimSpec
+    idempotency_key: IdempotencyKey | None = None
+
+
+class ClaimStatus(Value):
+    """The observed state of a claim.
+
+    Attributes:
+        reason: Why it waits, was restarted or has ended.
+        error: Set exactly in the phase `Failed`.
+        node_name: The node that holds its capacity; empty while there is none. Likewise `provider_id` and `devices`.
+        container_id: The provider's ID of the running container; empty while there is none.
+        restarts: How often its container was replaced, for any reason.
+        idle_s: The measured time since it was last active. Null without an idle timeout.
+    """
+
+    phase: ClaimPhase
+    reason: str = ""
+    error: TaskError | None = None
+    node_name: str = ""
+    provider_id: str = ""
+    container_id: str = ""
+    devices: tuple[DeviceGrant, ...] = ()
+    endpoints: tuple[ClaimEndpoint, ...] = ()
+    restarts: int = 0
+    idle_s: float | None = None
+
+
+class Claim(Value):
+    """A claim. `attempts` are its last ten containers, oldest first. `finished_at` is set in a final phase."""
+
+    id: TaskId
+    actor: str
+    spec: ClaimSpec
+    status: ClaimStatus
+    attempts: tuple[TaskAttempt, ...] = ()
+    created_at: Timestamp
+    expires_at: Timestamp | None = None
+    finished_at: Timestamp | None = None
+
+
+class GpuClaimRequest(WorkflowRequest):
+    """Input of `GpuClaim`. With `spec`, the workflow creates the claim under this ID; otherwise it must exist."""
+
+    id: TaskId
+    spec: ClaimSpec | None = None
+
+
+class SubmitClaimInput(Value):
+    """Input of the activity that creates a claim. `is_reset` means that the run is a reset of the original one."""
+
+    id: TaskId
+    spec: ClaimSpec
+    actor: str
+    is_reset: bool

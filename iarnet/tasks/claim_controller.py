@@ -1,0 +1,108 @@
+"""The loop that expires, reclaims and moves claims, and keeps their ports open (decision 0152)."""
+
+import asyncio
+import time
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+from functools import partial
+
+import structlog
+
+from iarnet.errors import IarnetError, NotFound
+from iarnet.models.provider import ProviderState
+from iarnet.models.task import ACTIVE_STATES, WAITING_STATES, Task, TaskAttempt, TaskError
+from iarnet.models.usage import UsageReport
+from iarnet.planning import claim_lifecycle as lifecycle
+from iarnet.tasks.port_forwarder import ClaimPortForwarder
+from iarnet.tasks.service import TaskService
+
+_CHECK_INTERVAL_S = 1.0
+_IDLE_INTERVAL_S = 60.0
+
+log = structlog.get_logger()
+
+
+class ClaimController:
+    """Stores decisions about claims. The runner of an attempt carries them out.
+
+    Args:
+        tasks: The queue that holds the claims.
+        forwarder: Listens on the claims' ports.
+        failover_delay_s: How long a provider must be unreachable before its claims move.
+    """
+
+    def __init__(self, tasks: TaskService, forwarder: ClaimPortForwarder, failover_delay_s: float) -> None:
+        self._tasks = tasks
+        self._store = tasks.store
+        self._forwarder = forwarder
+        self._failover_delay_s = failover_delay_s
+        self._due = asyncio.Event()
+        # Not stored: after a restart, the silence may have been this node's.
+        self._unreachable_since: dict[str, float] = {}
+
+    def wake(self) -> None:
+        """Look at the claims now."""
+        self._due.set()
+
+    async def run(self) -> None:
+        """Check the claims every second while there are any, until cancelled."""
+        try:
+            while True:
+                self._due.clear()
+                is_busy = True
+                try:
+                    is_busy = await self.check_claims() or self._tasks.policy.shares_store
+                except IarnetError as error:
+                    log.warning("checking claims failed", problem=error.message)
+                except Exception:
+                    log.exception("checking claims failed")
+                with suppress(TimeoutError):
+                    async with asyncio.timeout(_CHECK_INTERVAL_S if is_busy else _IDLE_INTERVAL_S):
+                        await self._due.wait()
+        finally:
+            await self._forwarder.aclose()
+
+    async def check_claims(self) -> bool:
+        """Check each unfinished claim once, and return whether there are any."""
+        claims = await self._store.tasks.list_tasks((*WAITING_STATES, *ACTIVE_STATES), kind="claim")
+        states = {s.info.id: s for s in await self._store.providers.list_states()} if claims else {}
+        down = (id for id, state in states.items() if state.status == "unreachable")
+        self._unreachable_since = {id: self._unreachable_since.get(id, time.monotonic()) for id in down}
+        needs_usage = any(lifecycle.get_claim_state(each).options.idle_timeout_s for each in claims)
+        reports = await self._store.usage.list_reports() if needs_usage else []
+        by_provider = {report.source: report for report in reports if report.kind == "provider"}
+        served = [each for each in claims if not each.is_stop_requested and self._is_served_here(each, states)]
+        endpoints = await self._forwarder.serve(served)
+        for claim in claims:
+            if claim.id in endpoints:
+                await self._apply(claim, partial(lifecycle.update_claim, endpoints=endpoints[claim.id]))
+            if (attempt := claim.active_attempt) and (state := states.get(attempt.provider_id)):
+                await self._check_attempt(claim, attempt, state, by_provider.get(state.info.id))
+            await self._apply(claim, partial(lifecycle.stop_if_due, now=self._tasks.clock()))
+        return bool(claims)
+
+    def _is_served_here(self, claim: Task, states: Mapping[str, ProviderState]) -> bool:
+        """Return whether this node forwards a claim's ports. Of several on one store, only one knows its provider."""
+        if not self._tasks.policy.shares_store:
+            return True
+        state = states.get(claim.attempts[-1].provider_id) if claim.attempts else None
+        return state is not None and state.info.home == self._tasks.policy.node
+
+    async def _check_attempt(
+        self, claim: Task, attempt: TaskAttempt, state: ProviderState, report: UsageReport | None
+    ) -> None:
+        since = self._unreachable_since.get(state.info.id)
+        if since is not None and time.monotonic() - since >= self._failover_delay_s:
+            message = f"Provider {state.info.id} was unreachable for {self._failover_delay_s:g} s."
+            hint = "The old container is removed when the provider returns."
+            cause = TaskError(code="ProviderUnavailable", message=message, where=state.info.id, hint=hint)
+            await self._apply(claim, partial(lifecycle.evict_attempt, number=attempt.number, cause=cause))
+        elif report:
+            await self._apply(claim, partial(lifecycle.record_usage, report=report, devices=state.capacity.devices))
+
+    async def _apply(self, claim: Task, change: Callable[[Task], Task]) -> None:
+        """Store a change, without a transaction if it has no effect on the row as it was read."""
+        if change(claim) != claim:
+            with suppress(NotFound):
+                await self._store.tasks.update(claim.id, change)
+            self._tasks.dispatcher.wake()

@@ -1,0 +1,136 @@
+"""Operations on claims: creating, reading, releasing and removing them."""
+
+import asyncio
+import socket
+from dataclasses import dataclass
+from secrets import token_hex
+
+from iarnet.errors import Conflict, InsufficientCapacity, NotFound, PortTaken, error_from_details
+from iarnet.models.claim import Claim, ClaimSpec
+from iarnet.models.task import ACTIVE_STATES, WAITING_STATES, Task, TaskSpec
+from iarnet.planning.claim_lifecycle import build_claim_row, describe_claim, get_claim_state
+from iarnet.tasks.service import TaskService
+
+_STOP_MARGIN_S = 30.0
+_POLL_S = 0.2
+
+
+@dataclass(frozen=True)
+class ClaimService:
+    """The operations behind the routes for claims. Each raises `NotFound` for an ID that is not a claim's."""
+
+    tasks: TaskService
+
+    async def create(self, spec: ClaimSpec, actor: str, key: str | None = None, *, claim_id: str = "") -> Claim:
+        """Queue a claim, or return the earlier one with the same idempotency `key` or `claim_id`.
+
+        Raises:
+            InsufficientCapacity: It can never fit.
+            PortTaken: One of its host ports is in use.
+            NotFound: A secret or a pool does not exist.
+            AlreadyExists: The key or ID was used for something else.
+        """
+        row = build_claim_row(spec, key or token_hex(16), actor, self.tasks.clock())
+        row = row.model_copy(update={"id": claim_id or row.id})
+        try:
+            await self.tasks.store.tasks.get(row.id)
+        except NotFound:
+            await self._require_free_ports(spec)
+        return await self._describe((await self.tasks.enqueue([spec.container], [row]))[0])
+
+    async def start_here(self, container: TaskSpec, actor: str, timeout_s: float) -> Claim:
+        """Create a claim on this node's own engine, and return it once it runs. Otherwise it is released.
+
+        Raises:
+            InsufficientCapacity: It does not fit now.
+            Conflict: It has not started within the timeout, or was released.
+            IarnetError: The reason for which it has failed.
+        """
+        node = self.tasks.policy.node
+        infos = [state.info for state in await self.tasks.store.providers.list_states()]
+        if not (ids := tuple(i.id for i in infos if i.home == node and i.origin == "internal" and i.runs_containers)):
+            raise InsufficientCapacity(
+                f"Node {node} has no container engine.", where=node, hint="Run `iarnet doctor`."
+            )
+        placement = container.placement.model_copy(update={"providers": ids})
+        claim = await self.create(ClaimSpec(container=container.model_copy(update={"placement": placement})), actor)
+        try:
+            return await self._wait_until_running(claim.id, timeout_s)
+        except BaseException:
+            # Also if the request is cancelled, because its caller never learns the claim's ID.
+            await asyncio.shield(self.tasks.stop(claim.id))
+            raise
+
+    async def get(self, claim_id: str) -> Claim:
+        """Return a claim."""
+        return await self._describe(await self._require(claim_id))
+
+    async def list_claims(self, limit: int, *, is_finished: bool | None = None) -> list[Claim]:
+        """Return the newest claims, newest first: all, or those that are or are not in a final phase."""
+        states = {None: (), True: ("stopped", "failed"), False: (*WAITING_STATES, *ACTIVE_STATES)}[is_finished]
+        rows = await self.tasks.store.tasks.list_tasks(states, limit, kind="claim")
+        providers = await self.tasks.store.providers.list_states()
+        return [describe_claim(row, providers) for row in rows]
+
+    async def release(self, claim_id: str) -> Claim:
+        """Request that a claim ends, without waiting for it. A finished claim is unchanged."""
+        await self._require(claim_id)
+        return await self._describe(await self.tasks.stop(claim_id))
+
+    async def remove(self, claim_id: str) -> None:
+        """Release a claim, wait for it and delete it with its log. Raises `Conflict` if it is still ending."""
+        grace_s = (await self.release(claim_id)).spec.container.stop_grace_period_s
+        if not (await self.tasks.wait(claim_id, grace_s + _STOP_MARGIN_S)).is_finished:
+            hint = f"Repeat `iarnet claims rm {claim_id}` later."
+            raise Conflict(
+                f"Claim {claim_id} is released, but its container is still stopping.", where=claim_id, hint=hint
+            )
+        await self.tasks.remove(claim_id)
+
+    async def _require(self, claim_id: str) -> Task:
+        try:
+            row = await self.tasks.store.tasks.get(claim_id)
+        except NotFound:
+            row = None
+        if row is None or row.kind != "claim":
+            raise NotFound(
+                f"Claim {claim_id!r} not found.", where=claim_id, hint="List claims with `iarnet claims ls`."
+            )
+        return row
+
+    async def _describe(self, row: Task) -> Claim:
+        return describe_claim(row, await self.tasks.store.providers.list_states())
+
+    async def _require_free_ports(self, spec: ClaimSpec) -> None:
+        rows = await self.tasks.store.tasks.list_tasks((*WAITING_STATES, *ACTIVE_STATES), kind="claim")
+        states = [get_claim_state(row) for row in rows if not row.is_stop_requested]
+        taken = {each.host_port for state in states for each in (state.endpoints or state.options.ports)}
+        for port in spec.ports:
+            if port.host_port and (port.host_port in taken or not _can_bind(port.host_ip, port.host_port)):
+                hint = "Choose another host port, or omit it to have one allocated."
+                raise PortTaken(f"Host port {port.host_port} is in use on this node.", where="ports", hint=hint)
+
+    async def _wait_until_running(self, claim_id: str, timeout_s: float) -> Claim:
+        deadline = asyncio.get_running_loop().time() + timeout_s
+        while (claim := await self.get(claim_id)).status.phase != "Running":
+            status = claim.status
+            if status.error:
+                raise error_from_details(status.error.model_dump())
+            if status.phase == "Pending" and status.reason and not claim.attempts:
+                hint = "Create a claim instead, which waits for capacity on any node."
+                raise InsufficientCapacity(
+                    f"The container does not fit now. {status.reason}", where="resources", hint=hint
+                )
+            if claim.finished_at or asyncio.get_running_loop().time() >= deadline:
+                message = f"The container has not started within {timeout_s:g} s. {status.reason}".strip()
+                raise Conflict(message, where=claim_id, hint="Pass a longer timeout_s, or create a claim instead.")
+            await asyncio.sleep(_POLL_S)
+        return claim
+
+
+def _can_bind(host_ip: str, port: int) -> bool:
+    try:
+        socket.create_server((host_ip, port)).close()
+    except OSError:
+        return False
+    return True

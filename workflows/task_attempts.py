@@ -1,0 +1,72 @@
+"""What the workflows of the queue share: waiting for an assignment, running its attempt, and stopping."""
+
+import asyncio
+from collections.abc import Coroutine
+from typing import Any
+
+from temporalio import workflow
+
+from activities.options import LOCAL_ACTIVITY_OPTIONS, RUN_TASK_OPTIONS, provider_watch_task_queue
+from activities.tasks import TaskActivities
+from iarnet.models.task import TaskNotice, TaskResult
+from workflows.runtime.cancellation import raise_if_cancelled, shield_from_cancel
+
+_STEPS_PER_RUN = 50
+
+
+class TaskAttempts:
+    """Runs each attempt of one row of the queue on its provider's home node."""
+
+    def __init__(self) -> None:
+        self._node = ""
+
+    def accept(self, notice: TaskNotice) -> None:
+        """Note that the row has been assigned, has finished without running, or waits."""
+        self._node = notice.node or self._node
+        if notice.message:
+            workflow.set_current_details(notice.message)
+
+    async def run(self, task_id: str, submission: Coroutine[Any, Any, None]) -> TaskResult | None:
+        """Await the submission and then the attempts. A cancellation stops the row, and is raised once it has ended.
+
+        Returns:
+            The final result, or None if the history has grown and the workflow must continue as new.
+        """
+        work = asyncio.create_task(self._run_attempts(task_id, submission))
+        try:
+            result = await asyncio.shield(work)
+        except asyncio.CancelledError:
+            await shield_from_cancel(self._stop(task_id, work))
+            raise
+        raise_if_cancelled()
+        return result
+
+    async def _run_attempts(self, task_id: str, submission: Coroutine[Any, Any, None]) -> TaskResult | None:
+        await submission
+        steps = 0
+        while steps < _STEPS_PER_RUN or self._node:
+            await workflow.wait_condition(lambda: bool(self._node))
+            node, self._node = self._node, ""
+            workflow.set_current_details(f"Running through node {node}")
+            result = await workflow.execute_activity_method(
+                TaskActivities.run_task_attempt,
+                task_id,
+                task_queue=provider_watch_task_queue(node),
+                summary="start, supervise and remove the instance",
+                **RUN_TASK_OPTIONS,
+            )
+            workflow.set_current_details(f"The task is {result.state}.")
+            if result.is_finished:
+                return result
+            steps += 1
+        return None
+
+    async def _stop(self, task_id: str, work: "asyncio.Task[TaskResult | None]") -> None:
+        await workflow.execute_local_activity_method(TaskActivities.stop_task, task_id, **LOCAL_ACTIVITY_OPTIONS)
+        await work
+
+
+def is_reset_run() -> bool:
+    """Return whether this run is a reset of the original one. A run that has continued as new submits nothing."""
+    info = workflow.info()
+    return info.run_id != info.first_execution_run_id
