@@ -1,0 +1,84 @@
+"""The routes for claims, on a real service whose queue is not dispatched."""
+
+import socket
+from typing import Any
+
+import httpx
+import pytest
+
+from api.context import ApiContext
+from iarnet.planning.task_lifecycle import mark_running
+
+pytestmark = pytest.mark.usefixtures("shop")
+
+CLAIMS, GPU_CLAIMS = "/api/v1/claims", "/api/gpu-claims"
+CONTAINER = {"image": "busybox:stable", "command": ["sleep", "86400"]}
+
+
+async def create(client: httpx.AsyncClient, key: str | None = None, **fields: Any) -> httpx.Response:
+    return await client.post(CLAIMS, json={"spec": {"container": CONTAINER} | fields, "idempotency_key": key})
+
+
+async def test_documented_route_shows_each_phase(client: httpx.AsyncClient, shop: ApiContext) -> None:
+    created = (await client.post(GPU_CLAIMS, json={"image": "busybox", "gpuCount": 0})).raise_for_status().json()
+    id, store = created["id"], shop.store
+
+    async def read_status() -> tuple[str, ...]:
+        status = (await client.get(f"{GPU_CLAIMS}/{id}")).json()["status"]
+        return status["phase"], status["nodeName"], status["container_id"]
+
+    assert await read_status() == ("Pending", "", "")
+    provider = next(state for state in await store.providers.list_states() if state.info.id == "memory")
+    await store.tasks.assign(id, provider, 0)
+    assert await read_status() == ("Scheduled", provider.info.home, "")
+    await store.tasks.update(id, lambda row: mark_running(row, shop.clock()).update_attempt(instance_id="c0ffee"))
+    assert await read_status() == ("Running", provider.info.home, "c0ffee")
+    assert [each["id"] for each in (await client.get(GPU_CLAIMS)).json()] == [id]
+    assert (await client.post(f"{CLAIMS}/{id}/release")).json()["status"]["phase"] == "Terminating"
+
+
+async def test_claims_and_tasks_have_separate_routes(client: httpx.AsyncClient, shop: ApiContext) -> None:
+    claim_id = (await create(client, "key")).json()["id"]
+    submitted = await client.post("/api/v1/tasks", json={"tasks": [CONTAINER], "idempotency_key": "key"})
+    task_id = submitted.json()["tasks"][0]["id"]
+    assert [each["id"] for each in (await client.get("/api/v1/tasks")).json()["tasks"]] == [task_id]
+    assert [each["id"] for each in (await client.get(CLAIMS)).json()["claims"]] == [claim_id]
+    assert (await client.delete(f"{CLAIMS}/{task_id}")).status_code == 404
+    assert (await shop.store.tasks.get(claim_id)).spec.timeout_s == 0
+
+
+async def test_released_claim_is_kept_until_it_is_removed(client: httpx.AsyncClient) -> None:
+    id = (await create(client)).json()["id"]
+    assert (await client.post(f"{CLAIMS}/{id}/release")).json()["status"]["phase"] == "Released"
+    listings = [(await client.get(CLAIMS, params={"finished": value})).json()["claims"] for value in (False, True)]
+    assert [len(each) for each in listings] == [0, 1]
+    assert [(await client.delete(f"{GPU_CLAIMS}/{id}")).status_code for _ in range(2)] == [204, 404]
+
+
+async def test_idempotency_key_covers_the_options(client: httpx.AsyncClient) -> None:
+    first, again, changed = [await create(client, "key", ttl_s=ttl_s) for ttl_s in (60, 60, 90)]
+    assert (again.json(), changed.json()["code"]) == (first.json(), "AlreadyExists")
+
+
+@pytest.mark.parametrize(
+    ("fields", "code", "text"),
+    [
+        ({"container": CONTAINER | {"resources": {"gpu_millis": 99_000}}}, "InsufficientCapacity", "The claim can"),
+        ({"container": CONTAINER | {"placement": {"pool": "absent"}}}, "NotFound", "absent"),
+        ({"container": CONTAINER | {"placement": {"policy": "best"}}}, "InvalidInput", "policy"),
+        ({"container": CONTAINER | {"retries": 1}}, "InvalidInput", "retries does not apply"),
+        ({"container": {"type": "process", "command": ["id"]}}, "InvalidInput", "type does not apply"),
+        ({"ports": [{"port": 22, "host_port": 22}]}, "InvalidInput", "1024"),
+        ({"ports": [{"port": 22}]}, "InsufficientCapacity", "cannot forward"),
+    ],
+)
+async def test_bad_claim_is_refused(client: httpx.AsyncClient, fields: dict[str, Any], code: str, text: str) -> None:
+    response = await create(client, **fields)
+    assert (response.json()["code"], text in response.text) == (code, True), response.text
+    assert (await client.get(CLAIMS)).json()["claims"] == []
+
+
+async def test_host_port_that_is_in_use_is_refused(client: httpx.AsyncClient) -> None:
+    with socket.create_server(("127.0.0.1", 0)) as other:
+        response = await create(client, ports=[{"port": 22, "host_port": other.getsockname()[1]}])
+    assert response.json()["code"] == "PortTaken"
