@@ -55,6 +55,7 @@ from iarnet.planning.plan_notes import (
 )
 from iarnet.planning.public_urls import https_urls_by_port
 from iarnet.planning.resource_demands import (
+    add_granted_devices,
     deployment_leases,
     selection_leases,
 )
@@ -250,7 +251,8 @@ class PlanningActivities:
         operations = network.add_operations(operations, kept)
         clusters = {id for id, state in snapshot.states.items() if state.info.capabilities.native_services}
         if not prepare.dry_run:
-            await self._reserve(deployment_leases(operations, prepare.deployment.epoch), snapshot)
+            leases = await self._reserve(deployment_leases(operations, prepare.deployment.epoch), snapshot)
+            operations = add_granted_devices(operations, leases)
         return Plan(
             app=request.app,
             revision=revision.number,
@@ -353,12 +355,14 @@ class PlanningActivities:
             )
         )
 
-    async def _reserve(self, reservations: list[Lease], snapshot: AppStateSnapshot) -> None:
+    async def _reserve(self, reservations: list[Lease], snapshot: AppStateSnapshot) -> list[Lease]:
         limits = {provider_id: allocatable_resources(state) for provider_id, state in snapshot.states.items()}
         cpu_limited = {id for id, state in snapshot.states.items() if state.limits.cpu_millis is not None}
-        if reservations:
-            await self._store.ledger.reserve(reservations, limits, cpu_limited)
-            fault_injection.crash_if_fault_armed("capacity.reserved")
+        if not reservations:
+            return []
+        leases = await self._store.ledger.reserve(reservations, limits, cpu_limited)
+        fault_injection.crash_if_fault_armed("capacity.reserved")
+        return leases
 
 
 def _deletes_data(prepare: PrepareChangeInput) -> bool:

@@ -33,6 +33,7 @@ from api.routes import (
     code,
     codec,
     deployments,
+    devices,
     domains,
     drafts,
     endpoints,
@@ -65,7 +66,7 @@ from api.routes import (
     volumes,
     workflow_replay,
 )
-from api.routes.compat import application, balancing, deploy, nodes, resource, resource_form, status
+from api.routes.compat import agent_status, application, balancing, deploy, nodes, resource, resource_form, status
 from api.routes.compat import claims as compat_claims
 from api.routes.compat import host as compat_host
 from api.routes.compat import tasks as compat_tasks
@@ -97,6 +98,7 @@ TAGS = [
     {"name": "communication", "description": "Gateway endpoints, routes and domains"},
     {"name": "providers", "description": "Providers that run instances"},
     {"name": "allocations", "description": "Capacity that is held without an instance"},
+    {"name": "devices", "description": "GPUs and other devices, and what holds them"},
     {"name": "pools", "description": "Named sets of nodes and providers, with their summed capacity"},
     {"name": "usage", "description": "Current and past usage of applications and providers"},
     {"name": "network", "description": "Membership, join tokens, revocation and access lists"},
@@ -146,6 +148,7 @@ ROUTERS = (
     peers.router,
     *(pools.router, allocations.router),
     *(scheduler.router, balancing.router),
+    *(devices.router, agent_status.router),
     task_templates.router,
     leases.router,
     tasks.router,

@@ -393,6 +393,7 @@ async def _create_adapters(stack: AsyncExitStack, settings: Settings, environmen
             region=settings.agent.region,
             supported_models=settings.agent.supported_models,
             datacenter=settings.agent.datacenter,
+            devices=settings.devices,
             local_labels=settings.docker.labels,
             local_attributes=settings.provider_attributes,
             machine=node_mode.get_machine_id(settings),

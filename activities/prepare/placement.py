@@ -15,6 +15,7 @@ from iarnet.models.resources import Resources
 from iarnet.models.scheduling import PlacementContext
 from iarnet.models.workflow_io import ChangeRequest
 from iarnet.placement.affinity import add_workloads, list_component_names
+from iarnet.placement.devices import release_instance_devices
 from iarnet.placement.scheduler import list_unspread_demands, place_components, require_tunnels_for_spreading
 from iarnet.planning.data_location import find_data_locations, group_by_shared_volumes, pin_demand_to_data
 from iarnet.planning.dependency_graph import dependency_closure
@@ -134,7 +135,8 @@ class RevisionPlacer:
         snapshot, app = self._snapshot, self._revision.app
         components = [c for c in self._revision.components if c.name in names]
         demands = {component.name: self._build_demand(component) for component in components}
-        states = without_own_reservations(self._candidates, snapshot.actual, demands)
+        own = [instance for instance in snapshot.actual if instance.component in demands]
+        states = [release_instance_devices(s, own) for s in without_own_reservations(self._candidates, own, demands)]
         anchors = {*self._list_anchors(names), *(each.provider_id for each in waiting)}
         placement = place_components(
             [[demands[name] for name in group] for group in group_by_shared_volumes(components)],

@@ -23,6 +23,7 @@ QUANTITIES: dict[str, tuple[tuple[str, ...], Callable[[str], float]]] = {
     "memory": (("resources", "memory_bytes"), _parse_size_with_unit),
     "storage": (("resources", "storage_bytes"), _parse_size_with_unit),
     "gpu": (("resources", "gpu_millis"), parse_milli_units),
+    "gpu_memory": (("devices", "gpu_memory_bytes"), _parse_size_with_unit),
     "timeout": (("timeout_s",), parse_duration),
     "stop_grace_period": (("stop_grace_period_s",), parse_duration),
 }

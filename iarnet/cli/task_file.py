@@ -21,7 +21,9 @@ from iarnet.models.task_template import TaskTemplate, TaskTemplateDefinition
 
 _HINT = "See the task file format in docs/tasks.md."
 _QUANTITY_NAMES = {path: name for name, (path, _) in QUANTITIES.items()}
-_SPEC_KEYS = (TaskSpec.model_fields.keys() - {path[0] for path in _QUANTITY_NAMES}) | QUANTITIES.keys()
+_DEVICE_FIELDS = {"gpu_models": "gpu_models", "devices": "counts"}
+"""The field of `DeviceNeeds` that each key sets."""
+_SPEC_KEYS = (TaskSpec.model_fields.keys() - {path[0] for path in _QUANTITY_NAMES}) | {*QUANTITIES, *_DEVICE_FIELDS}
 # Scalars below these keys are taken as written, so that `[sleep, 010]` and `DEBUG: true` need no quotes.
 _TEXT_KEYS = {"name", "image", "command", "entrypoint", "env", "secrets", "user", "depends_on", "placement"}
 
@@ -61,12 +63,13 @@ def format_template_file(template: TaskTemplate) -> str:
     """Return a template as the YAML that `read_template_file` reads, without the fields that have their defaults."""
     spec = template.spec.model_dump(mode="json", exclude_defaults=True)
     amounts: dict[tuple[str, ...], Any] = {
-        ("resources", key): value for key, value in spec.pop("resources", {}).items()
+        (section, key): value for section in ("resources", "devices") for key, value in spec.pop(section, {}).items()
     }
+    devices = {key: amounts.pop(("devices", x)) for key, x in _DEVICE_FIELDS.items() if ("devices", x) in amounts}
     amounts |= {path: spec.pop(path[0]) for path in _QUANTITY_NAMES if path[0] in spec}
     quantities = {_QUANTITY_NAMES[path]: _format_quantity(path[-1], value) for path, value in amounts.items()}
     header = template.model_dump(mode="json", include={"description", "parameters"}, exclude_defaults=True)
-    return yaml.safe_dump(header | spec | quantities, sort_keys=False, allow_unicode=True)
+    return yaml.safe_dump(header | spec | quantities | devices, sort_keys=False, allow_unicode=True)
 
 
 def _format_quantity(field: str, value: Any) -> str:
@@ -134,15 +137,15 @@ def _convert_spec(entries: Mapping[str, YamlNode]) -> SpecFields:
     for key in entries.keys() & {"command", "entrypoint"}:
         if not isinstance(entries[key].value, list):
             raise entries[key].error(f"{key} must be a list.", "To use a shell, write [sh, -c, SCRIPT].")
-    return merge_fields(
-        *(
-            parse_quantity(key, node.text(key), node.where)
-            if key in QUANTITIES
-            else {key: _to_json(node, as_text=key in _TEXT_KEYS)}
-            for key, node in entries.items()
-            if key in _SPEC_KEYS
-        )
-    )
+    return merge_fields(*(_convert_entry(key, node) for key, node in entries.items() if key in _SPEC_KEYS))
+
+
+def _convert_entry(key: str, node: YamlNode) -> SpecFields:
+    if key in QUANTITIES:
+        return parse_quantity(key, node.text(key), node.where)
+    if key in _DEVICE_FIELDS:
+        return {"devices": {_DEVICE_FIELDS[key]: _to_json(node, as_text=key == "gpu_models")}}
+    return {key: _to_json(node, as_text=key in _TEXT_KEYS)}
 
 
 def _to_json(node: YamlNode, *, as_text: bool) -> Any:

@@ -13,6 +13,7 @@ from iarnet.cli.placement_options import require_policy
 from iarnet.cli.session import CliSession
 from iarnet.cli.task_fields import SpecFields, merge_fields, parse_quantity_options
 from iarnet.cli.variables import parse_assignments, read_env_files
+from iarnet.errors import InvalidInput
 
 _Text = str | None
 _Texts = list[str] | None
@@ -28,7 +29,17 @@ class WorkloadOptions:
         _Text, typer.Option("--memory", "-m", metavar="SIZE", help="Memory limit. Defaults to 256Mi.")
     ] = None
     storage: Annotated[_Text, typer.Option(metavar="SIZE", help="Disk limit. Defaults to none.")] = None
-    gpu: Annotated[_Text, typer.Option("--gpus", "--gpu", metavar="N", help="Number of GPUs.")] = None
+    gpu: Annotated[
+        _Text, typer.Option("--gpus", "--gpu", metavar="N", help="Number of GPUs, or a share of one such as 0.5.")
+    ] = None
+    gpu_models: Annotated[
+        _Texts, typer.Option("--gpu-model", metavar="MODEL", help="Use GPUs of one of these models. Repeatable.")
+    ] = None
+    gpu_memory: Annotated[_Text, typer.Option(metavar="SIZE", help="Least memory of each GPU, such as 24Gi.")] = None
+    devices: Annotated[
+        _Texts,
+        typer.Option("--device", metavar="KIND=N", help="Use N devices of a kind, such as fpga=1. Repeatable."),
+    ] = None
     env: Annotated[
         _Texts, typer.Option("--env", "-e", metavar="NAME=VALUE", help="Set an environment variable. Repeatable.")
     ] = None
@@ -84,6 +95,7 @@ class WorkloadOptions:
             "data": self.data or None,
             "labels": parse_key_values(self.labels, "--label", example="gpu=a100"),
         }
+        devices = {"gpu_models": self.gpu_models or None, "counts": _parse_device_counts(self.devices) or None}
         # One layer for each group of options.
         return merge_fields(
             {"name": self.name, "priority": self.priority, "placement": placement},
@@ -92,7 +104,8 @@ class WorkloadOptions:
             {"env": read_env_files(session, self.env_files or ()) | parse_assignments(self.env or (), "--env")},
             {"secrets": parse_assignments(self.secrets or (), "--secret")},
             parse_quantity_options(cpu=self.cpu, memory=self.memory, storage=self.storage, gpu=self.gpu),
-            parse_quantity_options(stop_grace_period=self.stop_grace_period),
+            parse_quantity_options(stop_grace_period=self.stop_grace_period, gpu_memory=self.gpu_memory),
+            {"devices": devices if any(devices.values()) else None},
         )
 
 
@@ -112,3 +125,14 @@ def expand_workload_options(command: Callable[..., None]) -> Callable[..., None]
     run_command.__signature__ = inspect.Signature(parameters)  # type: ignore[attr-defined]
     run_command.__annotations__ = {each.name: each.annotation for each in parameters}
     return run_command
+
+
+def _parse_device_counts(options: list[str] | None) -> dict[str, int]:
+    counts = parse_key_values(options, "--device", example="fpga=1")
+    if "gpu" in counts:
+        raise InvalidInput("--device is for other kinds than gpu.", where="--device", hint="Pass --gpus N.")
+    for kind, count in counts.items():
+        if not (count.isdecimal() and len(count) <= len("9999") and int(count)):
+            message = f"The number of {kind} devices must be a whole number from 1."
+            raise InvalidInput(message, where="--device", hint=f"For example: --device {kind}=1.")
+    return {kind: int(count) for kind, count in counts.items()}

@@ -1,8 +1,11 @@
 """Settings for running other members' applications on this node's providers."""
 
-from pydantic import Field
+from typing import Annotated
+
+from pydantic import Field, field_validator
 
 from iarnet.models.base import Value
+from iarnet.models.devices import GPU, MAX_DEVICE_KINDS, MAX_DEVICES, DeviceKind
 from iarnet.models.quantity import Millis, SizeBytes
 from iarnet.models.resources import GIB, Resources
 from iarnet.models.workload import WorkloadType
@@ -16,6 +19,11 @@ class SharingSettings(Value):
     )
     memory_bytes: SizeBytes = Field(default=4 * GIB, alias="memory", description="memory that each peer may reserve")
     gpu_millis: Millis = Field(default=0, alias="gpu", description="GPU devices that each peer may reserve")
+    devices: dict[DeviceKind, Annotated[int, Field(ge=1, le=MAX_DEVICES)]] = Field(
+        default={},
+        max_length=MAX_DEVICE_KINDS,
+        description="devices of other kinds that each peer may reserve, such as `fpga: 1`",
+    )
     storage_bytes: SizeBytes = Field(
         default=20 * GIB, alias="storage", description="disk space that each peer may reserve; writes are not limited"
     )
@@ -65,3 +73,10 @@ class SharingSettings(Value):
     def to_resources(self) -> Resources:
         """Return the most that one peer may reserve."""
         return Resources(**{name: getattr(self, name) for name in Resources.model_fields})
+
+    @field_validator("devices")
+    @classmethod
+    def _reject_gpus(cls, counts: dict[str, int]) -> dict[str, int]:
+        if GPU in counts:
+            raise ValueError("is for other kinds of device; set `sharing.gpu` for GPUs")
+        return counts

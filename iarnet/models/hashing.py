@@ -24,7 +24,9 @@ HASHED_FIELDS: Mapping[str, tuple[str, ...]] = {
         "task_files",
         "allocation",
         "vm",
+        "device_needs",
     ),
+    "DeviceNeeds": ("gpu_models", "gpu_memory_bytes", "counts"),
     "VmOptions": ("cloud_init", "boot_timeout_s"),
     "BuildSpec": ("context", "dockerfile", "dockerfile_inline", "target", "args", "overlay"),
     "ContainerOptions": (

@@ -7,6 +7,7 @@ from pydantic import Field
 from iarnet.models.base import AppName, ComponentName, Timestamp, Value
 from iarnet.models.component import ComponentKind, EnvVar, HealthCheck, ImageVolumes, Volume
 from iarnet.models.container import ContainerFile, ContainerOptions, HostName
+from iarnet.models.devices import MAX_PROBLEM_LENGTH, DeviceGrants, DeviceNeeds
 from iarnet.models.hashing import compute_hash
 from iarnet.models.listen_address import HostIp
 from iarnet.models.resources import Resources
@@ -36,7 +37,8 @@ class InstanceSpec(Value):
     `workload` tells how to interpret `image` and `command`; only tasks are anything but containers. Every port of
     a task is published, and the provider allocates the host ports that are not set. `allocation` tells a peer
     from which of the borrower's allocations a task takes its resources. A peer refuses to create an instance for
-    which it quotes more than `max_price`.
+    which it quotes more than `max_price`. `devices` are those that the ledger has granted; the owner of a peer's
+    provider replaces them with its own choice for `device_needs`.
     """
 
     name: str = Field(pattern=r"^[a-z0-9][a-z0-9-]{0,120}$")
@@ -55,6 +57,8 @@ class InstanceSpec(Value):
     volumes: tuple[Volume, ...] = ()
     image_volumes: ImageVolumes = ImageVolumes()
     resources: Resources = Resources()
+    device_needs: DeviceNeeds = DeviceNeeds()
+    devices: DeviceGrants = ()
     health: HealthCheck | None = None
     user: str | None = None
     capabilities: tuple[str, ...] = ()
@@ -78,7 +82,7 @@ class InstanceSpec(Value):
 
         `name`, `revision`, `epoch`, `owner` and `network_size` identify the deployment, not the workload, and are
         excluded. So is `gateway_hosts`: a component added later is found by its alias, and a served one keeps its
-        address. `max_price` applies only when an instance is created.
+        address. `max_price` applies only when an instance is created, and `devices` are picked for each instance.
         """
         return compute_hash(self)
 
@@ -110,6 +114,7 @@ class Instance(Value):
     `volumes` holds the keys of the volumes that it mounts, including image volumes (see `iarnet.models.volume`).
     `is_restarting` means that it does not run now, but that its platform will start it without being asked.
     `exceeded_disk_limit` means that its platform has ended it for that reason, whatever its exit code.
+    `devices` are those that it has, and `device_problem`, which only `inspect` reports, says that one has failed.
     `notes` are for the user, and only the result of deploying the instance has any.
     """
 
@@ -129,6 +134,8 @@ class Instance(Value):
     ports: tuple[PortBinding, ...] = ()
     undeclared_ports: tuple[PortBinding, ...] = ()
     volumes: tuple[str, ...] = ()
+    devices: DeviceGrants = ()
+    device_problem: str = Field(default="", max_length=2 * MAX_PROBLEM_LENGTH)
     exit_code: int | None = None
     oom_killed: bool = False
     exceeded_disk_limit: bool = False

@@ -5,7 +5,7 @@ from typing import Annotated, Literal
 from pydantic import Field
 
 from iarnet.models.base import Timestamp, Value
-from iarnet.models.devices import DeviceCounts, Devices, SupportedModels
+from iarnet.models.devices import GPU, Device, DeviceCounts, Devices, SupportedModels
 from iarnet.models.provider import ProviderCapabilities, ProviderStatus
 from iarnet.models.resources import Resources
 from iarnet.models.scheduling import ProviderAttributes
@@ -87,6 +87,11 @@ class NodeInfo(Value):
     load: NodeLoad = NodeLoad()
     supported_models: SupportedModels = ()
     providers: tuple[AdvertisedProvider, ...] = Field(default=(), max_length=MAX_ADVERTISED_PROVIDERS)
+
+    @property
+    def gpus(self) -> list[Device]:
+        """The GPUs that its providers list. Empty if only their number is known, from `resources`."""
+        return [device for provider in self.providers for device in provider.devices if device.kind == GPU]
 
 
 class Peer(Value):

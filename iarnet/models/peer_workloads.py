@@ -35,7 +35,8 @@ _SPEC_FIELDS = (
     *("name", "app", "component", "kind", "owner", "revision", "replica", "epoch", "image", "entrypoint", "command"),
     *("env", "ports", "volumes", "image_volumes", "resources", "health", "user", "capabilities", "working_dir"),
     *("aliases", "gateway_hosts", "network_size", "files", "container", "secret_versions"),
-    *("workload", "vm", "task_files", "allocation"),
+    *("workload", "vm", "task_files", "allocation", "device_needs"),
+    "devices",  # never used: the owner replaces them with its own grants
 )
 _VOLUME_FIELDS = ("name", "path", "read_only", "owner_component", "seed", "concurrent", "key")
 _MAX_VOLUMES = 32

@@ -248,7 +248,8 @@ class ProviderState(Value):
     `capacity` is the share that applications may use, after `limits` and the system reserve. `reserved` is the sum of
     the leases, and `managed_usage` the measured usage of the instances that IARNet manages, on all providers with its
     `ledger_key`. With `is_advertised`, the state comes from gossip: the provider is a peer's, this node has nothing
-    on it, and nothing monitors it. `pools` names the pools that contain it.
+    on it, and nothing monitors it. `pools` names the pools that contain it. `granted` lists the devices that its
+    own leases hold.
 
     `peer_usage` is set only while the queue plans a peer's provider by its limit. It is the part of that limit that
     others were last reported to use.

@@ -1,7 +1,8 @@
 """Sharing a provider with other members: scopes, and the leases that the owner grants."""
 
 import hashlib
-from dataclasses import dataclass
+from collections.abc import Mapping
+from dataclasses import dataclass, field
 from typing import Literal
 
 from pydantic import Field
@@ -54,6 +55,7 @@ class SharingPolicy:
     builds: bool = False
     workloads: tuple[WorkloadType, ...] = ("container",)
     files: FileLimits = FileLimits()  # noqa: RUF009 - immutable
+    devices: Mapping[str, int] = field(default_factory=dict)
 
 
 class Scope(Value):

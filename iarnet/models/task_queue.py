@@ -3,6 +3,7 @@
 from typing import NamedTuple
 
 from iarnet.models.base import Value
+from iarnet.models.devices import NO_DEVICE_NEEDS, DeviceNeeds
 from iarnet.models.lease import Lease
 from iarnet.models.provider import ProviderState
 from iarnet.models.resources import Resources
@@ -11,11 +12,16 @@ from iarnet.models.task import Task
 
 
 class ProviderRefusal(NamedTuple):
-    """A provider currently takes no task that needs at least `resources`."""
+    """A provider currently takes no task that needs at least `resources` and, if they are set, these `devices`."""
 
     provider_id: str
     reason: str
     resources: Resources = Resources()
+    devices: DeviceNeeds = NO_DEVICE_NEEDS
+
+    def covers(self, resources: Resources, devices: DeviceNeeds) -> bool:
+        """Return whether a task with these needs would be refused too."""
+        return self.resources.minus(resources) == Resources() and self.devices in (NO_DEVICE_NEEDS, devices)
 
 
 class QueueSnapshot(Value):

@@ -18,6 +18,7 @@ from iarnet.models.peer_workloads import describe_shared_capabilities, is_offere
 from iarnet.models.provider import ProviderState
 from iarnet.models.resources import Resources
 from iarnet.placement.capacity import free_resources, select_distinct_machines
+from iarnet.placement.devices import mark_used
 from iarnet.store.base import Store
 
 _STEPS = 10
@@ -174,11 +175,19 @@ def _advertise_provider(
         total=total,
         # GPUs are reserved, not measured, so their number does not fluctuate.
         available=Resources(**available, gpu_millis=free.gpu_millis),
+        # Utilization swings between idle and busy, which no hysteresis would absorb.
+        devices=tuple(
+            d.model_copy(update={"utilization": None}) for d in mark_used(state.capacity.devices, state.granted)
+        ),
+        device_share=settings.sharing.devices if state.capacity.devices else {},
     )
 
 
 def _strip_load(info: NodeInfo) -> NodeInfo:
-    providers = tuple(provider.model_copy(update={"available": Resources()}) for provider in info.providers)
+    providers = tuple(
+        each.model_copy(update={"available": Resources(), "devices": mark_used(each.devices, ())})
+        for each in info.providers
+    )
     return info.model_copy(update={"load": NodeLoad(), "providers": providers})
 
 

@@ -4,6 +4,7 @@ from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 
 from iarnet.models.devices import GPU, WHOLE_DEVICE_MILLIS, Device, DeviceGrant, DeviceNeeds, is_grantable_amount
+from iarnet.models.instance import Instance
 from iarnet.models.placement import PlacementDemand
 from iarnet.models.provider import ProviderState
 from iarnet.models.quantity import format_milli_units, format_size
@@ -130,6 +131,18 @@ def release_devices(state: ProviderState, grants: Iterable[DeviceGrant]) -> Prov
     return state.model_copy(update={"granted": tuple((Counter(state.granted) - Counter(grants)).elements())})
 
 
+def release_instance_devices(state: ProviderState, instances: Iterable[Instance]) -> ProviderState:
+    """Return the state without the grants of an application's instances. On a peer, they count as `used_millis`."""
+    grants = [grant for each in instances if each.provider_id == state.info.id for grant in each.devices]
+    if not (grants and state.info.node_id):
+        return release_devices(state, grants)
+    sums = sum_granted_millis(grants)
+    devices = (
+        d.model_copy(update={"used_millis": max(0, d.used_millis - sums[d.id])}) for d in state.capacity.devices
+    )
+    return state.model_copy(update={"capacity": state.capacity.model_copy(update={"devices": tuple(devices)})})
+
+
 def sum_granted_millis(grants: Iterable[DeviceGrant]) -> Mapping[str, int]:
     """Return the granted thousandths by device ID; zero for any other ID."""
     sums = Counter[str]()
@@ -157,6 +170,10 @@ def _describe_counted_gpu_refusal(demands: Sequence[PlacementDemand], state: Pro
 def _describe_peer_limit(demands: Sequence[PlacementDemand], state: ProviderState) -> str:
     if not state.info.node_id:
         return ""
+    limit_is_zero = state.info.peer_limit is not None and not state.info.peer_limit.gpu_millis
+    gpu_millis = sum(demand.resources.gpu_millis * demand.replicas for demand in demands)
+    if gpu_millis and limit_is_zero and any(device.kind == GPU for device in state.capacity.devices):
+        return f"gpu {format_milli_units(gpu_millis)} requested, but its owner lends none (sharing.gpu)"
     for kind in sorted({kind for demand in demands for kind in demand.devices.counts}):
         needed = sum(demand.devices.counts.get(kind, 0) * demand.replicas for demand in demands)
         held, limit = sum(grant.kind == kind for grant in state.granted), state.info.peer_device_limits.get(kind, 0)

@@ -14,6 +14,7 @@ from iarnet.placement.capacity import (
     free_resources,
     list_free_per_machine,
 )
+from iarnet.placement.devices import describe_device_shortage
 from iarnet.placement.filters import (
     count_fitting_replicas,
     find_unfitting_demand,
@@ -83,6 +84,8 @@ def _smaller_override(group: Sequence[PlacementDemand], states: Sequence[Provide
     cores = max(state.capacity.total.cpu_millis for state in states)
     if cores and (oversized := next((d for d in group if d.resources.cpu_millis > cores), None)):
         return f"{oversized.component}.cpu={cores / 1000:g}"
+    if all(describe_device_shortage(group, state) for state in states):
+        return f"{largest_resource_demand(group, 'gpu_millis').component}.{_SMALL_OVERRIDES['gpu_millis']}"
     requested = sum_resources(group)
     lacking = (
         k

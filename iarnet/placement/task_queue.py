@@ -5,15 +5,17 @@ from typing import NamedTuple
 
 from iarnet.errors import InsufficientCapacity
 from iarnet.models.claim_state import ClaimState
+from iarnet.models.lease import Lease
 from iarnet.models.placement import PlacementDemand, ProviderRejection
 from iarnet.models.pod_limits import find_user_refusal
 from iarnet.models.provider import ProviderState
 from iarnet.models.quantity import format_milli_units, format_size
 from iarnet.models.resources import Capacity, Resources
-from iarnet.models.task import Task, TaskKind, TaskSpec
+from iarnet.models.task import Task, TaskAttempt, TaskKind, TaskSpec
 from iarnet.models.task_queue import QueueSnapshot
 from iarnet.placement.affinity import build_array_name
 from iarnet.placement.capacity import allocatable_resources, group_by_ledger
+from iarnet.placement.devices import describe_device_shortage, mark_used, release_devices
 from iarnet.placement.filters import find_provider_rejection
 from iarnet.placement.placer import Booking, Placer
 from iarnet.placement.provider_ranks import Ranking, rank_providers
@@ -43,6 +45,7 @@ def build_task_demand(spec: TaskSpec, array: str = "", claim: ClaimState | None 
         names=tuple(filter(None, (spec.name, array))),
         array=array,
         resources=spec.resources.to_resources(),
+        devices=spec.devices,
         workload=spec.type,
         needs_disk_limit=spec.resources.storage_bytes > 0,
         needs_publish=bool(spec.ports),
@@ -79,7 +82,7 @@ def plan_dispatch(snapshot: QueueSnapshot) -> list[QueueDecision]:
         if reason := reasons.get(key := demand.model_dump_json(), ""):
             decisions.append(QueueDecision(task.id, reason=reason))
             continue
-        refused = {r.provider_id: r.reason for r in refusals if r.resources.minus(demand.resources) == Resources()}
+        refused = {r.provider_id: r.reason for r in refusals if r.covers(demand.resources, demand.devices)}
         if booking := placer.place(demand, frozenset((*held, *refused)), name=task.id):
             slots -= task.needs_slot
             bookings[task.id] = booking
@@ -104,7 +107,7 @@ def assume_peer_limit(state: ProviderState) -> ProviderState:
     """
     if (limit := state.info.peer_limit) is None:
         return state
-    capacity = Capacity(total=limit, used=Resources(), available=limit)
+    capacity = Capacity(total=limit, used=Resources(), available=limit, devices=mark_used(state.capacity.devices, ()))
     peer_usage = limit.minus(allocatable_resources(state))
     return state.model_copy(update={"capacity": capacity, "managed_usage": Resources(), "peer_usage": peer_usage})
 
@@ -120,12 +123,12 @@ def require_possible_fit(
         return
     subject = f"{kind.capitalize()} {spec.name}" if spec.name else f"The {kind}"
     if too_small := [s for s in idle if ranking.get_rejecting_filter(s.info.id) == "resources"]:
-        nearest = min(too_small, key=lambda state: _measure_shortfall(demand.resources, state))
+        nearest = min(too_small, key=lambda s: (_measure_shortfall(demand.resources, s), -_count_devices(demand, s)))
         reason = next(r.reason for r in ranking.rejections if r.provider_id == nearest.info.id)
         raise InsufficientCapacity(
             f"{subject} can never fit. The nearest fit is {nearest.info.id}, even when it is idle: {reason}.",
             where="resources",
-            hint=f"Request at most {_describe_room(demand.resources, nearest)}, or add a larger provider.",
+            hint=_suggest_request(demand, nearest),
         )
     detail = _describe_rejections(ranking.closest_rejections) or f"none runs workloads of type {spec.type}"
     raise InsufficientCapacity(
@@ -139,13 +142,25 @@ def _without_tasks(state: ProviderState, pool: Sequence[str], snapshot: QueueSna
     counted = (task for task in snapshot.active if not task.spec.allocation)
     own = [task.spec.resources.to_resources() for task in counted if task.attempts[-1].provider_id in pool]
     held = sum((*own, *(each.resources for each in snapshot.borrowed if each.provider_id in pool)), Resources())
+    if state.granted:
+        attempts = (task.attempts[-1] for task in snapshot.active if not task.spec.allocation)
+        holders: tuple[TaskAttempt | Lease, ...] = (*attempts, *snapshot.borrowed)
+        state = release_devices(
+            state, (g for each in holders if each.provider_id == state.info.id for g in each.devices)
+        )
     return state.model_copy(update={"reserved": state.reserved.minus(held)})
 
 
 def _make_idle(state: ProviderState) -> ProviderState:
-    capacity = state.capacity.model_copy(update={"used": Resources(), "available": state.capacity.total})
+    # Like a provider that is unreachable, an unhealthy device may recover.
+    devices = tuple(
+        each.model_copy(update={"health": "healthy", "used_millis": 0}) for each in state.capacity.devices
+    )
+    capacity = state.capacity.model_copy(
+        update={"used": Resources(), "available": state.capacity.total, "devices": devices}
+    )
     machines = tuple(machine.model_copy(update={"requested": {}}) for machine in capacity.machines)
-    idle = {"reserved": Resources(), "managed_usage": Resources(), "status": "active"}
+    idle = {"reserved": Resources(), "granted": (), "managed_usage": Resources(), "status": "active"}
     return state.model_copy(update=idle | {"capacity": capacity.model_copy(update={"machines": machines})})
 
 
@@ -157,6 +172,17 @@ def _list_shortages(needed: Resources, state: ProviderState) -> list[tuple[str, 
 
 def _measure_shortfall(needed: Resources, state: ProviderState) -> float:
     return sum(1 - total / need for _, need, total in _list_shortages(needed, state))
+
+
+def _count_devices(demand: PlacementDemand, state: ProviderState) -> int:
+    return sum(device.kind in demand.devices.counts for device in state.capacity.devices)
+
+
+def _suggest_request(demand: PlacementDemand, state: ProviderState) -> str:
+    lacks_gpus = demand.resources.gpu_millis and not state.capacity.total.gpu_millis
+    if lacks_gpus or (not _list_shortages(demand.resources, state) and describe_device_shortage([demand], state)):
+        return "Request devices that `iarnet gpus` lists. If one is missing there, run `iarnet doctor` on its node."
+    return f"Request at most {_describe_room(demand.resources, state)}, or add a larger provider."
 
 
 def _describe_room(needed: Resources, state: ProviderState) -> str:

@@ -71,18 +71,32 @@ def deployment_leases(operations: Iterable[Operation], epoch: int) -> list[Lease
     ]
 
 
+def add_granted_devices(operations: Iterable[Operation], leases: Iterable[Lease]) -> tuple[Operation, ...]:
+    """Return the operations with the devices that the ledger has granted in the specs of their instances."""
+    granted = {(lease.provider_id, lease.instance): lease.devices for lease in leases}
+    return tuple(
+        op.model_copy(update={"spec": op.spec.model_copy(update={"devices": devices})})
+        if op.spec and (devices := granted.get((op.provider_id, op.spec.name)))
+        else op
+        for op in operations
+    )
+
+
 def selection_leases(
     request: SelectProvidersRequest, component: Component, placement: Placement, until: datetime
 ) -> list[Lease]:
     """Return a lease per provider for the replicas of a component that is placed but not deployed.
 
-    The leases expire at `until`.
+    The leases expire at `until`. Replicas with GPUs get one each, because each needs its own choice of devices.
     """
     replicas = Counter(placement.get_provider_id(component.name, n) for n in range(component.replicas))
     base = f"select-{request.app}-{component.name}-{request.n}"
+    parts = [(f"{base}-{id}" if len(replicas) > 1 else base, id, count) for id, count in replicas.items()]
+    if component.resources.gpu_millis:
+        parts = [(f"{name}-{n}", id, 1) for name, id, count in parts for n in range(count)]
     return [
         Lease(
-            id=(name := f"{base}-{provider_id}" if len(replicas) > 1 else base),
+            id=name,
             provider_id=provider_id,
             app=request.app,
             component=component.name,
@@ -91,6 +105,6 @@ def selection_leases(
             state="reserved",
             expires_at=until,
         )
-        for provider_id, count in replicas.items()
+        for name, provider_id, count in parts
         if provider_id
     ]

@@ -6,6 +6,7 @@ from datetime import datetime, timedelta
 from iarnet.models.allocation import build_allocation_name
 from iarnet.models.component import EnvVar
 from iarnet.models.container import ContainerOptions
+from iarnet.models.devices import DeviceGrant
 from iarnet.models.instance import Instance, InstanceSpec, PortBinding
 from iarnet.models.lease import Lease
 from iarnet.models.quantity import format_size
@@ -35,8 +36,14 @@ def mark_deployed(task: Task, now: datetime) -> Task:
     return task.update_attempt(deployed_at=task.attempts[-1].deployed_at or now)
 
 
-def mark_running(task: Task, started_at: datetime, ports: tuple[PortBinding, ...] = ()) -> Task:
-    """Return the task after its instance has started with these ports."""
+def mark_running(
+    task: Task, started_at: datetime, ports: tuple[PortBinding, ...] = (), devices: tuple[DeviceGrant, ...] = ()
+) -> Task:
+    """Return the task after its instance has started with these ports and devices.
+
+    A peer picks devices again if its reservation has expired, so they may differ from those of the assignment.
+    """
+    task = task.update_attempt(devices=devices) if devices else task
     published = tuple(port for port in ports if port.host_port)
     started = task.update_attempt(started_at=task.attempts[-1].started_at or started_at, ports=published)
     return started.model_copy(update={"state": "running", "message": ""})
@@ -57,11 +64,19 @@ def record_exit(task: Task, instance: Instance) -> Task:
         return decide_attempt(task, "failed", error)
     if instance.exit_code == 0:
         return decide_attempt(task, "succeeded")
+    if instance.device_problem:
+        return decide_attempt(task, "failed", describe_lost_device(instance))
     code, hint = "InstanceExited", f"See `iarnet tasks logs {task.id}`."
     if instance.oom_killed:
         code, hint = "OutOfMemory", f"Request more than {format_size(task.spec.resources.memory_bytes)} of memory."
     message = f"The task {instance.exit_description}" + (f": {instance.message}" if instance.message else ".")
     return decide_attempt(task, "failed", TaskError(code=code, message=message, where=instance.name, hint=hint))
+
+
+def describe_lost_device(instance: Instance) -> TaskError:
+    """Return the error of an attempt whose instance has a `device_problem`."""
+    hint = "See `iarnet gpus`. Set retries to have such a task run again on a healthy device."
+    return TaskError(code="DeviceLost", message=instance.device_problem, where=instance.provider_id, hint=hint)
 
 
 def adapt_error(task: Task, error: TaskError) -> TaskError:
@@ -147,6 +162,8 @@ def build_task_lease(task: Task) -> Lease:
         state="reserved" if task.terms else "active",
         expires_at=task.terms.expires_at if task.terms else None,
         parent=build_allocation_name(task.spec.allocation) if task.spec.allocation else None,
+        device_needs=task.spec.devices,
+        devices=attempt.devices,
         epoch=TASK_EPOCH,
     )
 
@@ -178,6 +195,8 @@ def build_task_instance(task: Task, owner: str, network_size: int) -> InstanceSp
             *(EnvVar(name=name, secret=secret) for name, secret in spec.secrets.items()),
         ),
         resources=spec.resources.to_resources(),
+        device_needs=spec.devices,
+        devices=attempt.devices,
         vm=spec.vm,
         ports=tuple(PortBinding(**dict(port)) for port in spec.ports),
         user=spec.user,

@@ -15,6 +15,7 @@ from iarnet.errors import (
     SpecMismatch,
 )
 from iarnet.models.allocation import is_allocation_name
+from iarnet.models.devices import Device, DeviceGrant, DeviceNeeds
 from iarnet.models.instance import InstanceSpec
 from iarnet.models.lease import HostPort, Lease, select_counted
 from iarnet.models.peer_workloads import MAX_PEER_TASKS
@@ -22,8 +23,9 @@ from iarnet.models.provider import ProviderState
 from iarnet.models.quantity import format_milli_units, format_size
 from iarnet.models.resources import Resources
 from iarnet.models.sharing import RESERVATION_S, PeerLease, Scope, SharingPolicy
-from iarnet.models.workload import TASK_EPOCH, is_task_app
+from iarnet.models.workload import TASK_APP, TASK_EPOCH, is_task_app
 from iarnet.placement.capacity import allocatable_resources, enforced_resources, free_resources
+from iarnet.placement.devices import DeviceAllocator, mark_used, release_devices
 from iarnet.store.base import Clock, Store
 
 _MAX_HOST_PORTS = 64
@@ -48,24 +50,33 @@ class PeerAccounting:
         # All calls of a peer arrive at this process. The ledger's transaction orders them with local deployments.
         self._locks: defaultdict[str, asyncio.Lock] = defaultdict(asyncio.Lock)
 
-    async def reserve(self, lease: PeerLease, spec: InstanceSpec, *, exists: bool = False) -> None:
-        """Hold an instance's resources for 60 s, unless they are held already.
+    async def reserve(self, lease: PeerLease, spec: InstanceSpec, *, exists: bool = False) -> tuple[DeviceGrant, ...]:
+        """Hold an instance's resources for 60 s, unless they are held already, and return its devices.
 
         Raises:
             InsufficientCapacity: They exceed a limit.
             SpecMismatch: The instance `exists` and holds other resources. Spec hashes can be made to collide.
         """
-        entry = self._build_entry(lease, spec.name, spec.resources, component=spec.component, epoch=spec.epoch)
+        entry = self._build_entry(
+            lease, spec.name, spec.resources, spec.device_needs, component=spec.component, epoch=spec.epoch
+        )
         if spec.allocation:
             entry = entry.model_copy(update={"parent": _entry_id(lease, spec.allocation)})
-        await self._reserve_entry(lease, entry, exists=exists)
+        return await self._reserve_entry(lease, entry, exists=exists)
 
-    async def reserve_task(self, lease: PeerLease, name: str, resources: Resources) -> None:
-        """Hold resources for 60 s for a task, unless it has been deployed. Raises `InsufficientCapacity`."""
+    async def reserve_task(
+        self, lease: PeerLease, name: str, resources: Resources, needs: DeviceNeeds
+    ) -> tuple[DeviceGrant, ...]:
+        """Hold resources for 60 s for a task, unless it has been deployed, and return its devices.
+
+        Raises:
+            InsufficientCapacity: They exceed a limit.
+        """
         held = next((each for each in await self.list_entries(lease) if each.instance == name), None)
         # An allocation is never replaced, because its members depend on its size.
-        if not (held and (held.state == "active" or is_allocation_name(name))):
-            await self._reserve_entry(lease, self._build_entry(lease, name, resources), exists=False)
+        if held and (held.state == "active" or is_allocation_name(name)):
+            return held.devices
+        return await self._reserve_entry(lease, self._build_entry(lease, name, resources, needs), exists=False)
 
     async def hold_allocation(self, lease: PeerLease, name: str, duration_s: float) -> float:
         """Let an allocation expire after a duration, or release it with zero. Return the seconds granted, if any."""
@@ -80,16 +91,22 @@ class PeerAccounting:
         entries = await self.list_entries(lease) if is_task_app(lease.app) else []
         return [entry for entry in entries if is_allocation_name(entry.instance)]
 
-    async def require_task_capacity(self, lease: PeerLease, name: str, resources: Resources) -> None:
+    async def require_task_capacity(
+        self, lease: PeerLease, name: str, resources: Resources, needs: DeviceNeeds
+    ) -> None:
         """Raise `InsufficientCapacity` if `reserve_task` would. Nothing is written, and the lease need not exist."""
         entry, held = (
-            self._build_entry(lease, name, resources),
+            self._build_entry(lease, name, resources, needs),
             await self._list_origin_entries(lease.scope.origin_id),
         )
         if any(each.id == entry.id for each in held):
             return
         self._require_peer_limits(lease, entry, held)
         state = await self._get_state(lease.scope.provider_id)
+        allocator = DeviceAllocator(state.capacity.devices, state.granted)
+        if allocator.allocate(resources.gpu_millis, needs) is None:
+            message = f"{allocator.describe_shortage(resources.gpu_millis, needs)}."
+            raise InsufficientCapacity(message, where=state.info.id, hint="Wait, or request less.")
         for key in enforced_resources(state):
             if (needed := getattr(resources, key)) > (free := getattr(free_resources(state), key)):
                 format_amount = format_milli_units if key.endswith("millis") else format_size
@@ -103,8 +120,9 @@ class PeerAccounting:
         self._announce_change()
 
     async def keep_only_storage(self, lease: PeerLease, entry: Lease) -> None:
-        """Release the CPU, memory and GPUs of an instance that will never run again. It still counts as one."""
-        kept = entry.model_copy(update={"resources": Resources(storage_bytes=entry.resources.storage_bytes)})
+        """Release the CPU, memory and devices of an instance that will never run again. It still counts as one."""
+        storage = Resources(storage_bytes=entry.resources.storage_bytes)
+        kept = entry.model_copy(update={"resources": storage, "device_needs": DeviceNeeds(), "devices": ()})
         async with self._locks[lease.scope.origin_id]:
             if entry in await self.list_entries(lease):  # the lease may have ended
                 await self._store.ledger.reserve([kept], {entry.provider_id: _UNLIMITED})
@@ -151,6 +169,14 @@ class PeerAccounting:
         if "cpu_millis" not in enforced_resources(state):
             free = free.model_copy(update={"cpu_millis": state.capacity.total.cpu_millis})
         return allowed.minus(allowed.minus(free))
+
+    async def list_devices(self, scope: Scope) -> tuple[Device, ...]:
+        """Return the provider's devices, with all grants but those of the scope's tasks, which its ledger records."""
+        state = await self._get_state(scope.provider_id)
+        if state.granted and (lease := await self._store.peer_leases.find(scope.derive_lease_id(TASK_APP))):
+            entries = select_counted(await self.list_entries(lease))
+            state = release_devices(state, (grant for entry in entries for grant in entry.devices))
+        return mark_used(state.capacity.devices, state.granted)
 
     def require_publishable(self, port: int, address: str | None = None) -> None:
         """Raise `ProviderRefused` unless borrowers may publish on a host port and, if given, a host address."""
@@ -206,7 +232,14 @@ class PeerAccounting:
         return claim is None or any(lease.ledger_app == claim[0] for lease in leases)
 
     def _build_entry(
-        self, lease: PeerLease, name: str, resources: Resources, *, component: str = "task", epoch: int = TASK_EPOCH
+        self,
+        lease: PeerLease,
+        name: str,
+        resources: Resources,
+        needs: DeviceNeeds,
+        *,
+        component: str = "task",
+        epoch: int = TASK_EPOCH,
     ) -> Lease:
         return Lease(
             id=_entry_id(lease, name),
@@ -215,20 +248,23 @@ class PeerAccounting:
             component=component,
             instance=name,
             resources=resources,
+            device_needs=needs,
             state="reserved",
             epoch=epoch,
             expires_at=self._clock() + timedelta(seconds=RESERVATION_S),
         )
 
-    async def _reserve_entry(self, lease: PeerLease, entry: Lease, *, exists: bool) -> None:
+    async def _reserve_entry(self, lease: PeerLease, entry: Lease, *, exists: bool) -> tuple[DeviceGrant, ...]:
         provider_id = lease.scope.provider_id
         state = await self._get_state(provider_id)
         async with self._locks[lease.scope.origin_id]:
             held = await self._list_origin_entries(lease.scope.origin_id)
-            if exists and any(each.id == entry.id and each.resources != entry.resources for each in held):
+            before = next(((x.resources, x.device_needs) for x in held if x.id == entry.id), None)
+            is_held = before == (entry.resources, entry.device_needs)
+            if exists and before and not is_held:
                 message = f"{entry.instance} already exists with other resources."
                 raise SpecMismatch(message, where=provider_id, component=entry.component, hint="Remove it first.")
-            if not any((each.id, each.resources) == (entry.id, entry.resources) for each in held):
+            if not is_held:
                 others = [each for each in held if each.id != entry.id]
                 # As in the ledger, an entry neither enters nor leaves an allocation.
                 parent = next((each.parent for each in held if each.id == entry.id), entry.parent)
@@ -237,7 +273,8 @@ class PeerAccounting:
                 if is_task_app(lease.app):
                     await self._require_task_turn(lease, others, is_member=bool(parent))
             cpu_limited = [provider_id] if "cpu_millis" in enforced_resources(state) else []
-            await self._store.ledger.reserve([entry], {provider_id: allocatable_resources(state)}, cpu_limited)
+            limits = {provider_id: allocatable_resources(state)}
+            return (await self._store.ledger.reserve([entry], limits, cpu_limited))[0].devices
 
     async def _require_task_turn(self, lease: PeerLease, others: list[Lease], *, is_member: bool = False) -> None:
         node, provider_id, hint = self._policy.node, lease.scope.provider_id, "Wait for other tasks to end."
@@ -286,6 +323,11 @@ class PeerAccounting:
                 requested, held, total = map(format_amount, (needed, getattr(used, key), limit))
                 detail = f"{requested} requested, and {lease.origin_name} holds {held} of {total}"
                 raise self._limit_error(entry, key.partition("_")[0], detail)
+        for kind, count in entry.device_needs.counts.items():
+            taken = sum(each.device_needs.counts.get(kind, 0) for each in select_counted(others))
+            if taken + count > (allowed := policy.devices.get(kind, 0)):
+                detail = f"{count} {kind} requested, and {lease.origin_name} holds {taken} of {allowed}"
+                raise self._limit_error(entry, "devices", detail)
 
     def _limit_error(self, entry: Lease, name: str, detail: str) -> InsufficientCapacity:
         return InsufficientCapacity(

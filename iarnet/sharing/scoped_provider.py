@@ -9,6 +9,7 @@ from typing import IO, Any, TypeVar
 from iarnet.errors import IarnetError, InvalidInput, PortTaken, ProviderRefused, SpecMismatch
 from iarnet.models.allocation import is_allocation_name
 from iarnet.models.component import HealthCheck
+from iarnet.models.devices import NO_DEVICE_NEEDS, DeviceGrant, DeviceNeeds
 from iarnet.models.edge import DependencyCondition
 from iarnet.models.instance import Instance, InstanceSpec, ListeningSocket, LogLine, LogQuery, ProbeResult
 from iarnet.models.network import Member
@@ -132,13 +133,15 @@ class MemberScope:
                 self.leases.accounting.require_publishable(port.host_port, port.host_ip)
         return await run_to_completion(self._deploy(spec.model_copy(update={"owner": self.owner}), secrets, inputs))
 
-    async def reserve_task(self, name: str, resources: Resources) -> None:
+    async def reserve_task(
+        self, name: str, resources: Resources, needs: DeviceNeeds = NO_DEVICE_NEEDS
+    ) -> tuple[DeviceGrant, ...]:
         """Hold resources for a task that is about to be deployed. See `ProviderScope.reserve_task`."""
         accounting = self.leases.accounting
         # Checked first, so that a refusal opens no lease.
-        await accounting.require_task_capacity(await self._preview_task_lease(), name, resources)
+        await accounting.require_task_capacity(await self._preview_task_lease(), name, resources, needs)
         async with self.partition.lock(_require_instance_name(name)), self.hold_lease(TASK_APP) as lease:
-            await accounting.reserve_task(lease, name, resources)
+            return await accounting.reserve_task(lease, name, resources, needs)
 
     async def hold_allocation(self, name: str, duration_s: float) -> float:
         """Extend or release an allocation. See `ProviderScope.hold_allocation`."""
@@ -149,10 +152,10 @@ class MemberScope:
             return 0.0
         return await self.leases.accounting.hold_allocation(lease, name, duration_s)
 
-    async def wait_for_capacity(self, resources: Resources) -> None:
+    async def wait_for_capacity(self, resources: Resources, needs: DeviceNeeds = NO_DEVICE_NEEDS) -> None:
         """Wait until a task would fit. See `ProviderScope.wait_for_capacity`."""
         lease = await self._preview_task_lease()
-        await wait_for_task_capacity(self.leases.accounting, lease, resources, CAPACITY_WAIT_S)
+        await wait_for_task_capacity(self.leases.accounting, lease, resources, needs, CAPACITY_WAIT_S)
 
     def require_offered(self) -> None:
         """Refuse new work on a provider that the owner does not offer. What runs there can still be removed."""
@@ -209,7 +212,9 @@ class MemberScope:
                 return existing  # a task runs once, and its resources may have been freed
             if existing is None:
                 self._require_price(spec.resources, spec.max_price, spec.component)
-            await accounting.reserve(lease, spec, exists=existing is not None)
+            # Only this ledger picks devices, whichever the borrower names.
+            devices = await accounting.reserve(lease, spec, exists=existing is not None)
+            spec = spec.model_copy(update={"devices": devices})
             try:
                 # Commands from the image may run for longer than a reservation lasts.
                 await accounting.activate(lease, spec.name)
@@ -265,7 +270,8 @@ class ScopedProvider:
         """Return the borrower's share: its limit, or what others have left if that is less."""
         total = await self._leases.accounting.measure_share(self._scope.scope)
         available = total.minus(self._partition.usage)
-        return Capacity(total=total, used=total.minus(available), available=available)
+        devices = await self._leases.accounting.list_devices(self._scope.scope)
+        return Capacity(total=total, used=total.minus(available), available=available, devices=devices)
 
     async def ensure_image(self, image: str, source: ImageSource | None = None) -> None:
         """Load or pull an image into the scope."""

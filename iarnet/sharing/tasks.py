@@ -4,6 +4,7 @@ import asyncio
 from contextlib import suppress
 
 from iarnet.errors import InsufficientCapacity
+from iarnet.models.devices import DeviceNeeds
 from iarnet.models.resources import Resources
 from iarnet.models.sharing import PeerLease
 from iarnet.sharing.accounting import PeerAccounting
@@ -14,7 +15,7 @@ _RECHECK_INTERVAL_S = 1.0
 
 
 async def wait_for_task_capacity(
-    accounting: PeerAccounting, lease: PeerLease, resources: Resources, timeout_s: float
+    accounting: PeerAccounting, lease: PeerLease, resources: Resources, needs: DeviceNeeds, timeout_s: float
 ) -> None:
     """Return once another task of a lease would fit, or after the timeout."""
     loop = asyncio.get_running_loop()
@@ -22,7 +23,7 @@ async def wait_for_task_capacity(
     while loop.time() < deadline:
         changed = accounting.changed
         with suppress(InsufficientCapacity):
-            await accounting.require_task_capacity(lease, "", resources)
+            await accounting.require_task_capacity(lease, "", resources, needs)
             return
         with suppress(TimeoutError):
             async with asyncio.timeout(_RECHECK_INTERVAL_S):

@@ -17,6 +17,7 @@ from iarnet.models.app_traffic import AppMesh, AppTraffic, BorrowedTraffic
 from iarnet.models.change_notice import ChangeBatch
 from iarnet.models.control import AppState, ControlEntry
 from iarnet.models.deployment import Deployment, DeploymentFailure, DeploymentProgress, DeploymentStatus
+from iarnet.models.devices import DeviceGrant
 from iarnet.models.domains import AcmeChallenge, Certificate, Domain
 from iarnet.models.host import HostUsage
 from iarnet.models.instance import Instance, InstanceRecord, InstanceSpec
@@ -466,11 +467,11 @@ class ResourceLedger(Protocol):
 
     async def reserve(
         self, leases: list[Lease], limits: dict[str, Resources], cpu_limited: Collection[str] = ()
-    ) -> None:
-        """Reserve all leases or none.
+    ) -> list[Lease]:
+        """Reserve all leases or none, and return them with the devices that they were granted.
 
         The call is idempotent by lease ID: it replaces an existing lease, keeps it active if it is, and never rejects
-        resources that the lease already holds.
+        resources or changes devices that the lease already holds.
 
         Args:
             leases: The leases to reserve.
@@ -779,8 +780,12 @@ class TaskRepository(Protocol):
         """Return the number of rows of one kind in each state that has any."""
         ...
 
-    async def assign(self, task_id: str, provider: ProviderState, max_active: int) -> bool:
+    async def assign(
+        self, task_id: str, provider: ProviderState, max_active: int, devices: tuple[DeviceGrant, ...] = ()
+    ) -> bool:
         """Begin an attempt and reserve its capacity. Return False if the task is not queued or has no slot.
+
+        `devices` are those that the owner of a peer's provider has granted. Otherwise the ledger picks them.
 
         Raises:
             InsufficientCapacity: The provider's ledger has no room.

@@ -8,6 +8,7 @@ from sqlalchemy import Connection, Row, and_, bindparam, delete, exists, func, n
 
 from iarnet.errors import InsufficientCapacity, InvalidInput, NotFound, SpecMismatch
 from iarnet.models.allocation import is_allocation_name
+from iarnet.models.devices import DeviceGrant
 from iarnet.models.lease import HostPort, Lease
 from iarnet.models.quantity import format_milli_units, format_size
 from iarnet.models.resources import Resources
@@ -16,6 +17,7 @@ from iarnet.placement.capacity import group_by_ledger
 from iarnet.store import tables
 from iarnet.store.base import Clock
 from iarnet.store.database import Database
+from iarnet.store.device_grants import assign_devices
 from iarnet.store.scheduler import record_placements
 from iarnet.store.statements import delete_rows, select_rows
 
@@ -54,14 +56,14 @@ class SqlResourceLedger:
 
     async def reserve(
         self, leases: list[Lease], limits: dict[str, Resources], cpu_limited: Collection[str] = ()
-    ) -> None:
-        """Delete expired leases, check the limits and write the new leases in one transaction."""
+    ) -> list[Lease]:
+        """Delete expired leases, check the limits, pick devices and write the new leases in one transaction."""
         requested = {lease.id: lease for lease in leases}
         _require_limits(requested.values(), limits)
         if not requested:
-            return
+            return []
         now = self._clock()
-        await self._database.write_serializable(
+        return await self._database.write_serializable(
             lambda connection: reserve_leases(connection, requested, limits, cpu_limited, now)
         )
 
@@ -157,10 +159,11 @@ def reserve_leases(
     limits: dict[str, Resources],
     cpu_limited: Collection[str],
     now: datetime,
-) -> None:
+) -> list[Lease]:
     """Write leases, by ID, in the caller's serializable transaction. See `ResourceLedger.reserve`."""
     provider_ids = sorted({lease.provider_id for lease in requested.values()})
-    groups = group_by_ledger(connection.execute(_STATES).scalars().all())
+    states = connection.execute(_STATES).scalars().all()
+    groups = group_by_ledger(states)
     pools = {id: set(groups.get(id, [id])) for id in provider_ids}
     connection.execute(_EXPIRE, {"providers": sorted(set().union(*pools.values())), "now": now})
     held = {row.id: _row_to_lease(row) for row in connection.execute(_HELD, {"ids": requested, "now": now})}
@@ -182,11 +185,16 @@ def reserve_leases(
         old = [lease for lease in held.values() if lease.provider_id in pool]
         enforced = Resources.model_fields if provider_id in cpu_limited else _INCOMPRESSIBLE_RESOURCES
         _require_capacity(provider_id, others, old=old, new=new, limit=limits[provider_id], enforced=enforced)
+    assigned = assign_devices(connection, requested, held=held, states=states, now=now)
+    written = [_preserve_active_state(lease, held.get(lease.id)) for lease in assigned.values()]
     release_leases(connection, requested)
-    connection.execute(
-        tables.leases.insert(),
-        [_lease_to_row(_preserve_active_state(lease, held.get(lease.id))) for lease in requested.values()],
-    )
+    connection.execute(tables.leases.insert(), [_lease_to_row(lease) for lease in written])
+    return written
+
+
+def replace_lease_devices(connection: Connection, lease_id: str, devices: tuple[DeviceGrant, ...]) -> None:
+    """Record, in the caller's transaction, that a peer has granted other devices than it had reserved."""
+    connection.execute(update(tables.leases).where(_lease.id == lease_id).values(devices=devices or None))
 
 
 def _require_room_in_parent(connection: Connection, member: Lease, held: Lease | None, now: datetime) -> None:
@@ -285,10 +293,11 @@ def _preserve_active_state(lease: Lease, held: Lease | None) -> Lease:
 
 
 def _row_to_lease(row: Row[Any]) -> Lease:
-    values = dict(row._mapping)
+    values = {key: value for key, value in row._mapping.items() if value is not None}
     resources = Resources(**{key: values.pop(key) for key in Resources.model_fields})
     return Lease(**values, resources=resources)
 
 
 def _lease_to_row(lease: Lease) -> dict[str, Any]:
-    return lease.model_dump(exclude={"resources", "device_needs", "devices"}) | lease.resources.model_dump()
+    documents = {"device_needs": lease.device_needs or None, "devices": lease.devices or None}
+    return lease.model_dump(exclude={"resources", *documents}) | lease.resources.model_dump() | documents

@@ -64,5 +64,6 @@ def create_event(node: str, change: PeerChange, peer: Peer) -> AppEvent | None:
 
 
 def _describe_identity(peer: Peer) -> dict[str, Any]:
-    measurements: Any = {"load": True, "providers": {"__all__": {"available"}}}
+    free = {"available": True, "devices": {"__all__": {"used_millis"}}}
+    measurements: Any = {"load": True, "providers": {"__all__": free}}
     return peer.info.model_dump(exclude=measurements) | {"verified": peer.verified}

@@ -214,5 +214,6 @@ def _row_to_peer(row: Row[Any]) -> Peer:
 
 def _describe_provider(owner: Peer, stored: AdvertisedProvider) -> DiscoveredProvider:
     # Free capacity changes without an entry in the feed, so it comes from the peer table.
-    available = next((p.available for p in owner.info.providers if p.id == stored.id), stored.available)
-    return describe_discovered_provider(owner, stored.model_copy(update={"available": available}))
+    current = next((p for p in owner.info.providers if p.id == stored.id), stored)
+    free = {"available": current.available, "devices": current.devices}
+    return describe_discovered_provider(owner, stored.model_copy(update=free))

@@ -12,6 +12,7 @@ from iarnet.models.provider import ProviderRegistration, ProviderState
 from iarnet.models.resources import Resources
 from iarnet.store.base import MAX_CLOCK_SKEW, Clock
 from iarnet.store.database import Database
+from iarnet.store.device_grants import read_granted
 from iarnet.store.ledger import sum_leases
 from iarnet.store.pools import read_pools
 from iarnet.store.statements import (
@@ -105,7 +106,7 @@ class SqlProviderRepository:
         return await self._database.write(work)
 
     async def list_states(self) -> list[ProviderState]:
-        """Read all states, ordered by provider ID, with `reserved` taken from the ledger."""
+        """Read all states, ordered by provider ID, with `reserved` and `granted` taken from the ledger."""
         now = self._clock()
 
         def work(connection: Connection) -> list[ProviderState]:
@@ -114,7 +115,11 @@ class SqlProviderRepository:
             reserved: defaultdict[str, Resources] = defaultdict(Resources)
             for info in (state.info for state in states if state.info.id in leased):
                 reserved[info.ledger_key] += leased[info.id]
-            return [state.model_copy(update={"reserved": reserved[state.info.ledger_key]}) for state in states]
+            granted = read_granted(connection, now)
+            return [
+                s.model_copy(update={"reserved": reserved[s.info.ledger_key], "granted": granted.get(s.info.id, ())})
+                for s in states
+            ]
 
         return await self._database.read(work)
 

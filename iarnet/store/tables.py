@@ -24,6 +24,7 @@ from iarnet.models.app import AppEvent, AppOverrides, Revision
 from iarnet.models.app_traffic import AppMesh, BorrowedTraffic
 from iarnet.models.control import ControlEntry
 from iarnet.models.deployment import DeploymentFailure, DeploymentProgress
+from iarnet.models.devices import DeviceGrant, DeviceNeeds
 from iarnet.models.domains import AcmeChallenge, Certificate, Domain
 from iarnet.models.host import HOST_METRICS
 from iarnet.models.instance import Instance, InstanceSpec
@@ -265,6 +266,8 @@ leases = Table(
     Column("epoch", BigInteger, nullable=False),
     Column("expires_at", UtcDateTime),
     Column("parent", Text),
+    Column("device_needs", JsonDocument(DeviceNeeds)),
+    Column("devices", JsonDocument(tuple[DeviceGrant, ...])),
 )
 
 peer_leases = Table(

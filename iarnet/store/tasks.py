@@ -7,13 +7,14 @@ from itertools import islice
 from sqlalchemy import Connection, Text, bindparam, case, delete, func, select, type_coerce, update
 
 from iarnet.errors import AlreadyExists, Conflict, NotFound
+from iarnet.models.devices import DeviceGrant
 from iarnet.models.provider import ProviderState
 from iarnet.models.task import ACTIVE_STATES, Task, TaskKind, TaskState
 from iarnet.placement.capacity import allocatable_resources, enforced_resources
 from iarnet.planning.task_lifecycle import begin_attempt, build_task_lease, skip_task
 from iarnet.store.base import Clock
 from iarnet.store.database import Database
-from iarnet.store.ledger import release_leases, reserve_leases, set_lease_expiry
+from iarnet.store.ledger import release_leases, replace_lease_devices, reserve_leases, set_lease_expiry
 from iarnet.store.pools import require_pools
 from iarnet.store.statements import delete_rows, select_rows
 from iarnet.store.tables import task_dependencies, tasks
@@ -90,7 +91,9 @@ class SqlTaskRepository:
         query = _COUNTS.where(_task.kind == kind)
         return await self._database.read(lambda connection: {row[0]: row[1] for row in connection.execute(query)})
 
-    async def assign(self, task_id: str, provider: ProviderState, max_active: int) -> bool:
+    async def assign(
+        self, task_id: str, provider: ProviderState, max_active: int, devices: tuple[DeviceGrant, ...] = ()
+    ) -> bool:
         """Check the slots and the ledger, and write the attempt and its lease."""
         now, id = self._clock(), provider.info.id
         cpu_limited = [id] if "cpu_millis" in enforced_resources(provider) else []
@@ -102,10 +105,10 @@ class SqlTaskRepository:
             if task.needs_slot and connection.execute(_ACTIVE_COUNT).scalar_one() >= max_active:
                 return False
             quote = provider.info.attributes.quote(task.spec.resources.to_resources())
-            assigned = begin_attempt(task, id, now).update_attempt(quote=quote)
-            lease = build_task_lease(assigned)
-            reserve_leases(connection, {lease.id: lease}, {id: allocatable_resources(provider)}, cpu_limited, now)
-            _save(connection, assigned, notify=True)
+            assigned = begin_attempt(task, id, now).update_attempt(quote=quote, devices=devices)
+            lease, limits = build_task_lease(assigned), {id: allocatable_resources(provider)}
+            (granted,) = reserve_leases(connection, {lease.id: lease}, limits, cpu_limited, now)
+            _save(connection, assigned.update_attempt(devices=granted.devices), notify=True)
             return True
 
         return await self._database.write_serializable(work)
@@ -123,6 +126,8 @@ class SqlTaskRepository:
             _save(connection, after, notify=has_finished and not before.active_attempt)
             if before.active_attempt and not after.active_attempt:
                 release_leases(connection, [before.active_attempt.instance])
+            elif (old := before.active_attempt) and (new := after.active_attempt) and old.devices != new.devices:
+                replace_lease_devices(connection, new.instance, new.devices)
             _follow_expiry(connection, before, after, now)
             if has_finished:
                 _resolve_dependents(connection, after, now)

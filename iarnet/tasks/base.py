@@ -3,6 +3,7 @@
 from dataclasses import dataclass, field
 from typing import Protocol
 
+from iarnet.models.devices import DeviceGrant, DeviceNeeds
 from iarnet.models.provider import ProviderInfo
 from iarnet.models.resources import Resources
 from iarnet.models.scheduling import PlacementContext
@@ -47,10 +48,17 @@ class TaskWorkflows(Protocol):
 class TaskReservations(Protocol):
     """The owners of peers' providers. All methods raise the errors of the provider contract."""
 
-    async def reserve(self, provider: ProviderInfo, instance: str, resources: Resources) -> None:
-        """Have resources held for an instance for 60 s. Idempotent. Raises `InsufficientCapacity`."""
+    async def reserve(
+        self, provider: ProviderInfo, instance: str, resources: Resources, needs: DeviceNeeds
+    ) -> tuple[DeviceGrant, ...]:
+        """Have resources held for an instance for 60 s, and return its devices. Idempotent.
 
-    async def wait_for_capacity(self, provider: ProviderInfo, resources: Resources) -> None:
+        Raises:
+            InsufficientCapacity: The owner has no room.
+        """
+        ...
+
+    async def wait_for_capacity(self, provider: ProviderInfo, resources: Resources, needs: DeviceNeeds) -> None:
         """Return once `reserve` may succeed, or after at most half a minute."""
 
     async def hold(self, provider: ProviderInfo, name: str, duration_s: float) -> float:

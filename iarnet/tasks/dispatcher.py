@@ -141,7 +141,7 @@ class TaskDispatcher:
         for task in (each for each in unassigned if each.id in pending):
             active.append(begin_attempt(task, id := pending[task.id], task.created_at))
             if id in states:
-                states[id] = add_reservation(states[id], [task.spec.resources.to_resources()])
+                states[id] = add_reservation(states[id], [task.spec.resources.to_resources()], task.spec.devices)
         paused = [ProviderRefusal(id, pause.reason) for id, pause in self._pauses.items() if pause.until > now]
         return QueueSnapshot(
             queued=tuple(task for task in unassigned if task.id not in pending),

@@ -9,8 +9,7 @@ import structlog
 
 from iarnet.errors import IarnetError, InsufficientCapacity
 from iarnet.models.provider import ProviderInfo, ProviderState
-from iarnet.models.resources import Resources
-from iarnet.models.task import Task
+from iarnet.models.task import Task, TaskSpec
 from iarnet.models.task_queue import ProviderRefusal
 from iarnet.placement.task_queue import assume_peer_limit
 from iarnet.store.base import TaskRepository
@@ -70,14 +69,14 @@ class PeerRequests:
                 task, resources = pending[0], pending[0].spec.resources.to_resources()
                 name = task.next_instance
                 try:
-                    await self._reservations.reserve(info, name, resources)
-                    await self._tasks.assign(task.id, assume_peer_limit(provider), self._max_active)
+                    devices = await self._reservations.reserve(info, name, resources, task.spec.devices)
+                    await self._tasks.assign(task.id, assume_peer_limit(provider), self._max_active, devices)
                 except IarnetError as error:
-                    self._add_refusal(info, resources, error)
+                    self._add_refusal(info, task, error)
                     return
                 except Exception:
                     log.exception("reserving capacity for a task failed", provider=info.id, task=task.id)
-                    self._add_refusal(info, resources, IarnetError("The request failed; see the log of this node."))
+                    self._add_refusal(info, task, IarnetError("The request failed; see the log of this node."))
                     return
                 del pending[0]
                 self._on_change()
@@ -85,24 +84,25 @@ class PeerRequests:
             del self._pending[info.id]
             self._on_change()
 
-    def _add_refusal(self, provider: ProviderInfo, resources: Resources, error: IarnetError) -> None:
+    def _add_refusal(self, provider: ProviderInfo, task: Task, error: IarnetError) -> None:
         is_full = isinstance(error, InsufficientCapacity)
         waits = sum(each.provider_id == provider.id for each in self.refusals) + 1
         # A smaller task may still fit, but each size that is refused keeps a call open.
-        smallest = resources if is_full and waits < _MAX_WAITS_PER_PROVIDER else Resources()
-        refusal = ProviderRefusal(provider.id, error.message, smallest)
+        refusal = ProviderRefusal(provider.id, error.message)
+        if is_full and waits < _MAX_WAITS_PER_PROVIDER:
+            refusal = refusal._replace(resources=task.spec.resources.to_resources(), devices=task.spec.devices)
         self.refusals.append(refusal)
-        self._start(self._lift_refusal(refusal, provider, resources if is_full else None))
+        self._start(self._lift_refusal(refusal, provider, task.spec if is_full else None))
 
-    async def _lift_refusal(
-        self, refusal: ProviderRefusal, provider: ProviderInfo, awaited: Resources | None
-    ) -> None:
+    async def _lift_refusal(self, refusal: ProviderRefusal, provider: ProviderInfo, awaited: TaskSpec | None) -> None:
         try:
             # The pauses bound the rate of calls, also to an owner that reports capacity and then refuses it.
             await asyncio.sleep(_MIN_WAIT_S)
             if awaited:
                 with suppress(IarnetError):
-                    await self._reservations.wait_for_capacity(provider, awaited)
+                    await self._reservations.wait_for_capacity(
+                        provider, awaited.resources.to_resources(), awaited.devices
+                    )
                     return
             await asyncio.sleep(_ERROR_PAUSE_S)
         finally:

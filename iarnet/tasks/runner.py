@@ -41,6 +41,7 @@ from iarnet.secrets.base import SecretStore
 from iarnet.store.base import Clock, Store
 from iarnet.tasks.allocation_holder import AllocationHolder
 from iarnet.tasks.base import TaskPolicy
+from iarnet.tasks.device_watch import watch_devices
 from iarnet.tasks.disk_limit import check_disk_usage, watch_disk_usage
 from iarnet.tasks.dispatcher import TaskDispatcher
 from iarnet.tasks.files import TaskFileService
@@ -165,10 +166,12 @@ class TaskRunner:
         fault_injection.crash_if_fault_armed("task.started")
         # The node's own clock, because the timeout is measured with it.
         now = self.clock()
-        ports = instance.ports
+        ports, devices = instance.ports, instance.devices
         return await self.store.tasks.update(
             task.id,
-            lambda current: lifecycle.mark_running(current, now, ports).update_attempt(instance_id=instance.id),
+            lambda current: lifecycle.mark_running(current, now, ports, devices).update_attempt(
+                instance_id=instance.id
+            ),
         )
 
     async def _deploy(self, task: Task, spec: InstanceSpec, provider: Provider) -> Instance:
@@ -265,7 +268,7 @@ class TaskRunner:
         return instance
 
     async def _enforce_limits(self, task: Task, provider: Provider) -> None:
-        """Stop the instance once it is to stop, has timed out or exceeds its disk limit."""
+        """Stop the instance once it is to stop, has timed out, exceeds its disk limit or has lost a device."""
         if not task.attempts[-1].outcome:
             verdict = await self._wait_for_verdict(task, provider)
             if not _is_alive(await provider.inspect(task.attempts[-1].instance)):
@@ -275,18 +278,19 @@ class TaskRunner:
 
     async def _wait_for_verdict(self, task: Task, provider: Provider) -> _Verdict:
         # A slow measurement must not delay a timeout or a request to stop.
-        disk = asyncio.create_task(watch_disk_usage(task, provider))
+        watches = [asyncio.create_task(watch(task, provider)) for watch in (watch_disk_usage, watch_devices)]
         try:
-            while not (await asyncio.wait([disk], timeout=self._get_tick_s()))[0]:
+            while not (done := await _wait_for_first(watches, self._get_tick_s())):
                 task = await self.store.tasks.get(task.id)
                 if task.message:  # of an outage that is over
                     await self.store.tasks.update(task.id, lambda current: current.model_copy(update={"message": ""}))
                 if verdict := self._check_deadline(task):
                     return verdict
-            return "failed", disk.result()
+            return "failed", done.result()
         finally:
-            disk.cancel()
-            await asyncio.gather(disk, return_exceptions=True)
+            for each in watches:
+                each.cancel()
+            await asyncio.gather(*watches, return_exceptions=True)
 
     def _get_tick_s(self) -> float:
         """Return the pause between two reads of a task, which grows so that many attempts do not load the store."""
@@ -374,6 +378,11 @@ class TaskRunner:
     def _describe_error(self, error: IarnetError) -> TaskError:
         described = TaskError.from_error(error)
         return described.model_copy(update={key: self.secrets.redact(text) for key, text in described})
+
+
+async def _wait_for_first(work: list[asyncio.Task[T]], timeout_s: float) -> asyncio.Task[T] | None:
+    done, _ = await asyncio.wait(work, timeout=timeout_s, return_when=asyncio.FIRST_COMPLETED)
+    return next(iter(done), None)
 
 
 def _is_alive(instance: Instance | None) -> bool:

@@ -19,6 +19,7 @@ from iarnet.planning.task_graph import expand_submission
 from iarnet.planning.task_lifecycle import request_stop
 from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.providers.peer.codec import encode_error, encode_result
+from iarnet.providers.peer.methods import ReservationResult
 from iarnet.providers.peer.reservations import PeerReservations
 from iarnet.providers.registry import ProviderRegistry
 from iarnet.secrets.encrypted_store import EncryptedSecretStore
@@ -78,7 +79,7 @@ class Borrower:
 
     async def assign(self) -> str:
         """Grant the reservation, and return the instance's name."""
-        self.forge("reserve_task", encode_result(None))
+        self.forge("reserve_task", encode_result(ReservationResult()))
         await self.runner.dispatcher.dispatch()
         return (await self.wait_for("starting")).attempts[0].instance
 
@@ -129,7 +130,7 @@ async def test_refused_task_waits_at_the_owner_without_asking_again(borrower: Bo
         for _ in range(3):
             await borrower.runner.dispatcher.dispatch()
         assert (await borrower.store.tasks.get(borrower.task_id)).attempts == ()
-        borrower.forge("reserve_task", encode_result(None))
+        borrower.forge("reserve_task", encode_result(ReservationResult()))
         has_room.set()
         await borrower.wait_for("starting")
         assert len(refusals) == 1

@@ -58,4 +58,5 @@ def create_sharing_policy(settings: Settings) -> SharingPolicy:
         builds=sharing.builds,
         workloads=sharing.workloads,
         files=settings.tasks.file_limits,
+        devices=sharing.devices,
     )

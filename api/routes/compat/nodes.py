@@ -1,5 +1,6 @@
 """The `/peer/nodes` and `/api/discovery/nodes` routes of the unversioned compatibility API."""
 
+from collections.abc import Sequence
 from datetime import datetime
 from typing import Literal
 
@@ -14,7 +15,8 @@ from api.views.peers import list_nodes
 from iarnet.config.sections import SocketAddress, parse_address
 from iarnet.errors import Conflict, NodeUnreachable
 from iarnet.models.base import Timestamp, Value
-from iarnet.models.network import LIVE_STATUSES, NodeMode, Peer, PeerStatus
+from iarnet.models.devices import Device
+from iarnet.models.network import LIVE_STATUSES, NodeInfo, NodeMode, Peer, PeerStatus
 from iarnet.models.peer_feed import DiscoveredProviderStatus, describe_discovered_provider
 from iarnet.models.resources import MIB
 
@@ -54,9 +56,18 @@ class CompatPeerList(Value):
 
 
 class CompatGpu(Value):
-    """A GPU of a node."""
+    """A GPU of a node. Of an unverified peer's, only `index` is known.
+
+    `allocated` is the granted fraction, from 0 to 1. `utilization` is also from 0 to 1, and only `/status` has it.
+    """
 
     index: int
+    id: str | None = Field(default=None, examples=["gpu0"])
+    name: str | None = Field(default=None, examples=["NVIDIA A100-SXM4-40GB"])
+    memory_mb: int | None = None
+    health: Literal["healthy", "unhealthy"] | None = None
+    allocated: float | None = None
+    utilization: float | None = None
 
 
 class CompatNodeResources(Value):
@@ -133,6 +144,30 @@ async def list_discovered_nodes(context: ContextDep) -> CompatNodeList:
     return CompatNodeList(nodes=[_to_compat_node(node) for node in nodes])
 
 
+def describe_node_resources(info: NodeInfo, gpus: Sequence[Device]) -> CompatNodeResources:
+    """Return a node's resources. `gpus` have their grants in `used_millis`; without any, they are only counted."""
+    listed = [
+        CompatGpu(
+            index=index,
+            id=gpu.id,
+            name=gpu.model,
+            memory_mb=gpu.memory_bytes // MIB,
+            health=gpu.health,
+            allocated=gpu.used_millis / 1000,
+            utilization=gpu.utilization,
+        )
+        for index, gpu in enumerate(gpus[:_MAX_LISTED_GPUS])
+    ]
+    return CompatNodeResources(
+        cpu_cores=info.resources.cpu_millis // 1000,
+        total_memory_mb=info.resources.memory_bytes // MIB,
+        available_memory_mb=info.load.available_memory_bytes // MIB,
+        gpus=listed or [CompatGpu(index=n) for n in range(min(info.resources.gpu_millis // 1000, _MAX_LISTED_GPUS))],
+        supported_models=list(info.supported_models),
+        current_load=info.load.cpu,
+    )
+
+
 def _to_compat_peer(peer: Peer) -> CompatPeer:
     offered = peer.info.providers if peer.status in LIVE_STATUSES else ()
     return CompatPeer(
@@ -157,14 +192,7 @@ def _to_compat_node(node: Peer) -> CompatNode:
         address=address.host,
         port=address.port,
         mode=info.mode,
-        resources=CompatNodeResources(
-            cpu_cores=info.resources.cpu_millis // 1000,
-            total_memory_mb=info.resources.memory_bytes // MIB,
-            available_memory_mb=info.load.available_memory_bytes // MIB,
-            gpus=[CompatGpu(index=n) for n in range(min(info.resources.gpu_millis // 1000, _MAX_LISTED_GPUS))],
-            supported_models=[],
-            current_load=info.load.cpu,
-        ),
+        resources=describe_node_resources(info, info.gpus),
         allow_remote_access=info.allow_remote_access,
         last_seen=_truncate_to_seconds(node.last_seen),
         status="Online" if node.status in LIVE_STATUSES else "Offline",

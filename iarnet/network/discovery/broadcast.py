@@ -14,6 +14,7 @@ from collections.abc import AsyncGenerator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from datetime import UTC, datetime
+from itertools import accumulate
 from typing import Any, Literal
 
 import psutil
@@ -35,6 +36,7 @@ MAX_ADDRESSES_PER_SENDER = 16
 
 _KEY = "discovery.broadcast"
 _MAX_LISTED_GPUS = 16
+_MAX_LIST_BYTES = MAX_DATAGRAM_BYTES // 4
 # Applications run behind these bridges, and must neither see announcements nor send them.
 _DOCKER_BRIDGE = re.compile(r"docker[0-9]+|docker_gwbridge|br-[0-9a-f]{12}")
 
@@ -254,6 +256,8 @@ def _is_host_in(ip: ipaddress.IPv4Address, subnet: ipaddress.IPv4Interface) -> b
 
 def _format_node_info(node: NodeInfo, address: SocketAddress) -> dict[str, Any]:
     resources, load = (node.resources, node.load) if node.allow_remote_access else (Resources(), NodeLoad())
+    gpus = [{"index": n, "name": gpu.model, "memory_mb": gpu.memory_bytes // MIB} for n, gpu in enumerate(node.gpus)]
+    counted = [{"index": index} for index in range(min(resources.gpu_millis // 1000, _MAX_LISTED_GPUS))]
     return {
         "id": node.id,
         "address": address.host,
@@ -263,11 +267,17 @@ def _format_node_info(node: NodeInfo, address: SocketAddress) -> dict[str, Any]:
             "cpu_cores": resources.cpu_millis // 1000,
             "total_memory_mb": resources.memory_bytes // MIB,
             "available_memory_mb": load.available_memory_bytes // MIB,
-            "gpus": [{"index": index} for index in range(min(resources.gpu_millis // 1000, _MAX_LISTED_GPUS))],
-            "supported_models": [],
+            "gpus": _take_fitting(gpus or counted),
+            "supported_models": _take_fitting(node.supported_models if node.allow_remote_access else ()),
             "current_load": load.cpu,
         },
         "allow_remote_access": node.allow_remote_access,
         "last_seen": datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%SZ"),
         "status": "Online",
     }
+
+
+def _take_fitting(items: Sequence[object]) -> list[object]:
+    """Return as many of the first items as one list in a datagram may hold."""
+    sizes = accumulate(len(json.dumps(item)) + len(", ") for item in items)
+    return [item for item, size in zip(items, sizes, strict=True) if size <= _MAX_LIST_BYTES]

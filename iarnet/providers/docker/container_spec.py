@@ -6,8 +6,11 @@ from collections.abc import Mapping, Sequence
 from datetime import datetime
 from typing import Any
 
+from pydantic import TypeAdapter, ValidationError
+
 from iarnet.docker_engine.image_ownership import BORROWED_IMAGE_PREFIX
 from iarnet.models.container import ContainerOptions, is_ipv4_address
+from iarnet.models.devices import DeviceGrant, DeviceGrants
 from iarnet.models.instance import Instance, InstanceSpec, InstanceState, PortBinding
 from iarnet.models.listen_address import select_listen_address
 from iarnet.providers.container_inputs import VolumeMount, normalize_path
@@ -24,12 +27,14 @@ SPEC_LABEL = "iarnet.spec"
 PORTS_LABEL = "iarnet.ports"
 VOLUMES_LABEL = "iarnet.volumes"
 IMAGE_LABEL = "iarnet.image"
+DEVICES_LABEL = "iarnet.devices"
 
 INTERNAL_DIRECTORY = "/.iarnet"
 """The directory in a container below which volumes are mounted that the program does not use."""
 
 _LOG_CONFIG = {"Type": "json-file", "Config": {"max-size": "10m", "max-file": "3"}}
 _EXIT_CODES = {126: "command is not executable", 127: "command not found in the image"}
+_GRANTS: TypeAdapter[tuple[DeviceGrant, ...]] = TypeAdapter(DeviceGrants)
 _MIN_HEALTH_INTERVAL_NS = 1_000_000_000
 _STATES: dict[str, InstanceState] = {
     "created": "created",
@@ -65,6 +70,7 @@ def instance_labels(spec: InstanceSpec) -> dict[str, str]:
         EPOCH_LABEL: str(spec.epoch),
         SPEC_LABEL: spec.spec_hash,
         PORTS_LABEL: ",".join(_port_key(p) for p in spec.ports),
+        DEVICES_LABEL: _GRANTS.dump_json(spec.devices).decode() if spec.devices else "",
     }
 
 
@@ -131,6 +137,7 @@ def instance_from_container(container: dict[str, Any], provider_id: str) -> Inst
         bridge=bridge_name(network["NetworkID"]) if network.get("IPAddress") else "",
         ports=_ports(container_labels.get(PORTS_LABEL, ""), container["HostConfig"].get("PortBindings") or {}),
         undeclared_ports=_image_ports(container["Config"]),
+        devices=_parse_grants(container_labels.get(DEVICES_LABEL, "")),
         exit_code=state["ExitCode"] if ended else None,
         oom_killed=state["OOMKilled"],
         started_at=_parse_time(state["StartedAt"]),
@@ -180,7 +187,6 @@ def _host_config(
         # hard limit at the default quarter core, a database took 4.5 s to start instead of 1.8 s.
         "CpuShares": max(2, spec.resources.cpu_millis * 1024 // 1000),
         "NanoCpus": spec.cpu_limit_millis * 1_000_000,
-        "DeviceRequests": _gpu_requests(spec.resources.gpu_millis),
         "RestartPolicy": {"Name": "no"},
         "LogConfig": _LOG_CONFIG,
     }
@@ -263,9 +269,11 @@ def _runtime_options(options: ContainerOptions) -> dict[str, Any]:
     }
 
 
-def _gpu_requests(millis: int) -> list[dict[str, Any]]:
-    count = -(-millis // 1000)
-    return [{"Driver": "nvidia", "Count": count, "Capabilities": [["gpu"]]}] if count else []
+def _parse_grants(label: str) -> tuple[DeviceGrant, ...]:
+    try:
+        return _GRANTS.validate_json(label) if label else ()
+    except ValidationError:  # the image has a label of this name
+        return ()
 
 
 def _name_image(reference: str, container_labels: dict[str, str]) -> str:

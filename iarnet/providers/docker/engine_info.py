@@ -16,6 +16,7 @@ from iarnet.docker_engine.connection import MIN_API_VERSION
 from iarnet.docker_engine.errors import unreachable_error
 from iarnet.errors import IarnetError
 from iarnet.models.provider import ProviderCapabilities, ProviderHealth
+from iarnet.providers.docker.devices import has_nvidia_runtime
 from iarnet.providers.docker.gateway_container import GatewayImage
 from iarnet.providers.docker.host_network_interfaces import list_ipv4_interfaces
 from iarnet.providers.docker.network import ipam_gateway_address
@@ -75,7 +76,7 @@ def _detected_fields(
     info: dict[str, Any], *, gateway: bool, lowest_port: int, port_forwarding: bool
 ) -> dict[str, Any]:
     capabilities = ProviderCapabilities(
-        gpu="nvidia" in (info.get("Runtimes") or {}),
+        gpu=has_nvidia_runtime(info),
         gateway=gateway,
         tunnels=gateway,
         lowest_port=lowest_port,

@@ -5,6 +5,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from urllib.parse import urlsplit
 
+from iarnet.config.devices import DeviceSettings
 from iarnet.docker_engine.connection import DockerEngineConnection, TlsFiles
 from iarnet.docker_engine.registries import CredentialLookup, find_no_credential
 from iarnet.docker_engine.ssh import SshLogin, SshTunnel
@@ -12,6 +13,7 @@ from iarnet.errors import InvalidInput
 from iarnet.models.provider import ProviderInfo, ProviderRegistration
 from iarnet.models.scheduling import ProviderAttributes
 from iarnet.providers.base import LOCAL_PROVIDER_ID, SecretReader
+from iarnet.providers.devices.inventory import DeviceInventory
 from iarnet.providers.docker.gateway_container import DEFAULT_BASE_IMAGE, GatewayImage
 from iarnet.providers.docker.machine import MachineProvider
 from iarnet.providers.docker.provider import DockerProvider
@@ -55,6 +57,8 @@ class DockerOptions:
     """The AI models that the node can serve."""
     local_labels: Mapping[str, str] = field(default_factory=dict)
     """Labels of the local engine."""
+    devices: tuple[DeviceSettings, ...] = ()
+    """The configured devices of this machine."""
 
 
 class DockerProviderFactory:
@@ -72,7 +76,8 @@ class DockerProviderFactory:
         )
         host_network = self._options.host_network
         connection = DockerEngineConnection(url, host_network=host_network)
-        return self._create(labeled, connection, None if host_network else self._options.gateway_image)
+        devices = DeviceInventory(self._options.devices) if urlsplit(url).scheme == "unix" else None
+        return self._create(labeled, connection, None if host_network else self._options.gateway_image, devices)
 
     async def create_registered(
         self, info: ProviderInfo, registration: ProviderRegistration, directory: Path
@@ -122,7 +127,11 @@ class DockerProviderFactory:
         return SshLogin(key if key.exists() else None, hosts if hosts.exists() else None)
 
     def _create(
-        self, info: ProviderInfo, connection: DockerEngineConnection, gateway_image: GatewayImage | None = None
+        self,
+        info: ProviderInfo,
+        connection: DockerEngineConnection,
+        gateway_image: GatewayImage | None = None,
+        devices: DeviceInventory | None = None,
     ) -> DockerProvider:
         return (MachineProvider if info.type == "vm" else DockerProvider)(
             info.model_copy(
@@ -143,6 +152,7 @@ class DockerProviderFactory:
             allowlist=self._options.allowlist,
             credentials=self._options.credentials,
             route_image=self._options.gateway_image.image if self._options.gateway_image else DEFAULT_BASE_IMAGE,
+            devices=devices,
         )
 
 

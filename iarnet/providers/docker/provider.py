@@ -36,6 +36,7 @@ from iarnet.models.traffic import AppNetwork
 from iarnet.observability.tracing import trace_methods
 from iarnet.providers.base import ByteStream, ImageSource, SecretReader
 from iarnet.providers.container_inputs import rewrite_fixed_addresses
+from iarnet.providers.devices.inventory import DeviceInventory
 from iarnet.providers.docker import disk_usage, events, exec, logs, task_files
 from iarnet.providers.docker.borrowed_images import BorrowedImages
 from iarnet.providers.docker.container_files import ContainerFileCopier
@@ -51,6 +52,7 @@ from iarnet.providers.docker.container_spec import (
     instance_from_container,
     list_image_volume_paths,
 )
+from iarnet.providers.docker.devices import EngineDevices
 from iarnet.providers.docker.engine_info import check_engine_health, parse_architecture
 from iarnet.providers.docker.fencing import EpochFence
 from iarnet.providers.docker.gateway_container import (
@@ -108,6 +110,7 @@ class DockerProvider:
         credentials: Finds the stored credentials of registries. A borrower's partition has none.
         route_image: Image with Perl that adds service addresses where this process can't.
         image_policy: Set if `owner` is a borrower, whose images are kept apart (see `BorrowedImages`).
+        devices: The devices of the engine's machine, if that is this one.
         clock: Returns the Unix time in seconds.
     """
 
@@ -127,6 +130,7 @@ class DockerProvider:
         credentials: CredentialLookup = find_no_credential,
         route_image: str = DEFAULT_BASE_IMAGE,
         image_policy: ImagePolicy | None = None,
+        devices: DeviceInventory | None = None,
         clock: Callable[[], float] = time.time,
     ) -> None:
         self.info = info
@@ -163,10 +167,11 @@ class DockerProvider:
         """The engine's gateway container, which may not exist yet; None if it is disabled."""
         self._prober = ContainerProber(self._engine, secrets, self.gateway_container)
         self._sampler = UsageSampler(self._slow_engine)
+        self._devices = EngineDevices(self._engine, devices, info.id)
 
     async def capacity(self) -> Capacity:
         """Measure the engine's host, or the sum of all containers for a remote engine."""
-        return await self._sampler.capacity()
+        return await self._devices.add_to_capacity(await self._sampler.capacity())
 
     async def ensure_image(self, image: str, source: ImageSource | None = None) -> None:
         """Transfer the image from `source` layer by layer or pull it, unless the engine has it."""
@@ -286,7 +291,9 @@ class DockerProvider:
     async def inspect(self, name: str) -> Instance | None:
         """Return the state of the instance's container, or None if it is missing or unmanaged."""
         found = await self._inspect_container(name)
-        return instance_from_container(found, self.info.id) if found and self._is_managed(found) else None
+        if not (found and self._is_managed(found)):
+            return None
+        return await self._devices.add_problem(instance_from_container(found, self.info.id))
 
     async def list_instances(self, owner: str, app: str | None = None) -> list[Instance]:
         """List the owner's instance containers, except misnamed ones."""
@@ -362,6 +369,8 @@ class DockerProvider:
         health, detected = await check_engine_health(
             self._engine, gateway=self._gateway, gateway_image=self._gateway_image
         )
+        if detected:
+            detected["capabilities"] = self._devices.adjust_capabilities(detected["capabilities"])
         self.info = self.info.model_copy(update=detected)
         return health
 
@@ -384,6 +393,7 @@ class DockerProvider:
         if partition.borrowed_images:
             partition.borrowed_images.lock_name = self._images.lock
         partition.gateway_container = self.gateway_container
+        partition._devices = self._devices
         partition._prober = ContainerProber(partition._engine, secrets, self.gateway_container)
         return partition
 
@@ -448,7 +458,8 @@ class DockerProvider:
         existing = instance_from_container(found, self.info.id)
         if found["State"]["Running"] or spec.is_completed_by(existing):
             return existing
-        if found["State"]["Status"] in _UNSTARTABLE_STATES:
+        # The devices of an earlier grant may belong to another instance by now.
+        if found["State"]["Status"] in _UNSTARTABLE_STATES or spec.devices not in ((), existing.devices):
             await self._remove_container(found["Id"])
             return None
         await self._restore_addresses(found)
@@ -465,6 +476,7 @@ class DockerProvider:
             return None
 
     async def _create(self, spec: InstanceSpec) -> Instance:
+        access = await self._devices.build_access(spec)
         image = await self._require_image(spec.image)
         self._require_image_access(spec, image)
         await self._require_architecture(spec, (image or {}).get("Architecture", ""))
@@ -478,12 +490,13 @@ class DockerProvider:
         } | (task_files.DIRECTORY_VARIABLES if spec.task_files else {})
         body = container_config(
             spec,
-            env,
+            env | access.env,
             names=self._names,
             addresses=addresses,
             publish_address=self._publish_address,
             mounts=mounts,
         ) | clamp_image_health_check(image)
+        body["HostConfig"] |= access.host_config
         if self.borrowed_images:
             body["Image"] = self.borrowed_images.get_tag(spec.image)
             body["Labels"][IMAGE_LABEL] = spec.image
@@ -648,13 +661,6 @@ class DockerProvider:
                 f"{spec.name} belongs to {spec.owner}, but provider {self.info.id} runs instances of {self._owner}.",
                 where=self.info.id,
                 hint="Deploy it from the node that owns it.",
-            )
-        if spec.resources.gpu_millis and not self.info.capabilities.gpu:
-            raise ProviderRefused(
-                f"{spec.component} requires a GPU, but provider {self.info.id} has none.",
-                where=self.info.id,
-                component=spec.component,
-                hint="Deploy it to a provider with a GPU.",
             )
 
     def _new_gateway_container(self) -> GatewayContainer | None:

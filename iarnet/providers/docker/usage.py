@@ -12,8 +12,6 @@ from iarnet.models.provider import UsageSample
 from iarnet.models.resources import Capacity, Resources
 from iarnet.providers.docker.container_spec import NAME_LABEL
 
-_NVIDIA = Path("/proc/driver/nvidia/gpus")
-
 
 class DiskUsage(NamedTuple):
     """The size and usage of a file system, in bytes."""
@@ -89,21 +87,13 @@ def is_on_this_machine(info: dict[str, Any]) -> bool:
     return int(info["MemTotal"]) == psutil.virtual_memory().total and int(info["NCPU"]) == psutil.cpu_count()
 
 
-def total_resources(info: dict[str, Any], disk: DiskUsage | None, nvidia: Path = _NVIDIA) -> Resources:
-    """Return the host's total resources from `GET /info`. Storage and GPUs are 0 without `disk`."""
+def total_resources(info: dict[str, Any], disk: DiskUsage | None) -> Resources:
+    """Return the host's total resources from `GET /info`. Storage is 0 without `disk`."""
     return Resources(
         cpu_millis=int(info["NCPU"]) * 1000,
         memory_bytes=int(info["MemTotal"]),
         storage_bytes=disk.total if disk else 0,
-        gpu_millis=count_gpus(info, nvidia) * 1000 if disk else 0,
     )
-
-
-def count_gpus(info: dict[str, Any], nvidia: Path = _NVIDIA) -> int:
-    """Return the number of NVIDIA GPUs on this machine, or 0 without the `nvidia` runtime."""
-    if "nvidia" not in (info.get("Runtimes") or {}) or not nvidia.is_dir():
-        return 0
-    return len(list(nvidia.iterdir()))
 
 
 def engine_disk_usage(info: dict[str, Any]) -> DiskUsage | None:

@@ -4,6 +4,7 @@ import asyncio
 from collections.abc import Mapping
 from typing import IO, Protocol
 
+from iarnet.models.devices import DeviceGrant, DeviceNeeds
 from iarnet.models.instance import Instance, InstanceSpec
 from iarnet.models.network import Member
 from iarnet.models.resources import Resources
@@ -43,8 +44,11 @@ class ProviderScope(Protocol):
         """
         ...
 
-    async def reserve_task(self, name: str, resources: Resources) -> None:
+    async def reserve_task(self, name: str, resources: Resources, needs: DeviceNeeds) -> tuple[DeviceGrant, ...]:
         """Hold resources for a task's instance for 60 s, or until it is deployed or removed. Idempotent.
+
+        Returns:
+            The devices that the owner has picked.
 
         Raises:
             InsufficientCapacity: They exceed a limit, or the owner's own tasks are waiting for them.
@@ -59,7 +63,7 @@ class ProviderScope(Protocol):
         """
         ...
 
-    async def wait_for_capacity(self, resources: Resources) -> None:
+    async def wait_for_capacity(self, resources: Resources, needs: DeviceNeeds) -> None:
         """Return once `reserve_task` would succeed, or after `CAPACITY_WAIT_S`."""
 
 

@@ -152,7 +152,7 @@ def _describe_state(info: ProviderInfo, peer: Peer, provider: AdvertisedProvider
     return ProviderState(
         info=info,
         status=status,
-        capacity=Capacity(total=total, used=used, available=total.minus(used)),
+        capacity=Capacity(total=total, used=used, available=total.minus(used), devices=provider.devices),
         health=ProviderHealth(reachable=not problem, problem=problem, hint=hint),
         seen_at=now,
         is_advertised=True,

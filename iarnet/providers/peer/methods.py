@@ -12,6 +12,7 @@ from pydantic import Field
 from iarnet.models.base import AppName, Value
 from iarnet.models.component import HealthCheck
 from iarnet.models.container import MAX_STOP_GRACE_PERIOD_S
+from iarnet.models.devices import DeviceGrants, DeviceNeeds
 from iarnet.models.edge import DependencyCondition
 from iarnet.models.image import IMAGE_NAME_PATTERN
 from iarnet.models.instance import Instance, InstanceSpec, ListeningSocket, LogLine, LogQuery, ProbeResult
@@ -67,9 +68,16 @@ class DeployArguments(Value):
 
 
 class DemandArguments(Value):
-    """The resources of a task."""
+    """The resources and the devices that a task needs."""
 
     resources: Resources
+    devices: DeviceNeeds = DeviceNeeds()
+
+
+class ReservationResult(Value):
+    """The devices that the owner has picked."""
+
+    devices: DeviceGrants = ()
 
 
 class ReservationArguments(InstanceArguments, DemandArguments):
@@ -187,6 +195,10 @@ class Feed(Generic[Arguments, Result]):
     run: Callable[[ProviderScope, Arguments], AsyncIterator[Result]]
 
 
+async def _reserve_task(scope: ProviderScope, arguments: ReservationArguments) -> ReservationResult:
+    return ReservationResult(devices=await scope.reserve_task(arguments.name, arguments.resources, arguments.devices))
+
+
 async def _check_health(scope: ProviderScope, _: NoArguments) -> HealthReport:
     health, info = await scope.provider.check_health(), scope.provider.info
     return HealthReport(health=health, architecture=info.architecture, capabilities=info.capabilities)
@@ -282,17 +294,15 @@ IS_HOST_PORT_FREE = Call(
         a.port, a.protocol, published=a.published
     ),
 )
-RESERVE_TASK = Call(
-    "provider.reserve_task", ReservationArguments, None, lambda s, a: s.reserve_task(a.name, a.resources), 15.0
-)
 HOLD_ALLOCATION = Call(
     "provider.hold_allocation", HoldArguments, float, lambda s, a: s.hold_allocation(a.name, a.duration_s), 15.0
 )
+RESERVE_TASK = Call("provider.reserve_task", ReservationArguments, ReservationResult, _reserve_task, 15.0)
 WAIT_FOR_CAPACITY = Call(
     "provider.wait_for_capacity",
     DemandArguments,
     None,
-    lambda s, a: s.wait_for_capacity(a.resources),
+    lambda s, a: s.wait_for_capacity(a.resources, a.devices),
     CAPACITY_WAIT_S + 10,
 )
 LOGS = Feed("provider.logs", LogArguments, LogLine, lambda s, a: s.provider.logs(a.name, a.query))

@@ -2,6 +2,7 @@
 
 from typing import TYPE_CHECKING
 
+from iarnet.models.devices import DeviceGrant, DeviceNeeds
 from iarnet.models.provider import ProviderInfo
 from iarnet.models.resources import Resources
 from iarnet.network.base import PeerCalls
@@ -17,17 +18,20 @@ class PeerReservations:
     def __init__(self, calls: PeerCalls) -> None:
         self._calls = calls
 
-    async def reserve(self, provider: ProviderInfo, instance: str, resources: Resources) -> None:
-        """Ask the owner to hold resources for a task's instance."""
+    async def reserve(
+        self, provider: ProviderInfo, instance: str, resources: Resources, needs: DeviceNeeds
+    ) -> tuple[DeviceGrant, ...]:
+        """Ask the owner to hold resources for a task's instance, and return the devices that it has picked."""
         from iarnet.providers.peer.methods import RESERVE_TASK, ReservationArguments
 
-        await self._connect(provider).call(RESERVE_TASK, ReservationArguments(name=instance, resources=resources))
+        arguments = ReservationArguments(name=instance, resources=resources, devices=needs)
+        return (await self._connect(provider).call(RESERVE_TASK, arguments)).devices
 
-    async def wait_for_capacity(self, provider: ProviderInfo, resources: Resources) -> None:
+    async def wait_for_capacity(self, provider: ProviderInfo, resources: Resources, needs: DeviceNeeds) -> None:
         """Let the owner answer once it would grant a reservation, or after a while."""
         from iarnet.providers.peer.methods import WAIT_FOR_CAPACITY, DemandArguments
 
-        await self._connect(provider).call(WAIT_FOR_CAPACITY, DemandArguments(resources=resources))
+        await self._connect(provider).call(WAIT_FOR_CAPACITY, DemandArguments(resources=resources, devices=needs))
 
     async def hold(self, provider: ProviderInfo, name: str, duration_s: float) -> float:
         """Ask the owner to extend or release an allocation."""

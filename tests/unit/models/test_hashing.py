@@ -9,6 +9,7 @@ from pydantic import BaseModel, create_model
 from iarnet.builds.image_tags import image_name
 from iarnet.models.component import BuildSpec, EnvVar, HealthCheck, Volume
 from iarnet.models.container import ContainerFile, ContainerOptions, Ulimit
+from iarnet.models.devices import DeviceNeeds
 from iarnet.models.hashing import HASH_VERSION, HASHED_FIELDS, compute_hash
 from iarnet.models.instance import InstanceSpec, PortBinding
 from iarnet.models.resources import Resources
@@ -17,6 +18,7 @@ MODELS = (
     InstanceSpec,
     BuildSpec,
     ContainerOptions,
+    DeviceNeeds,
     EnvVar,
     ContainerFile,
     HealthCheck,
@@ -25,7 +27,9 @@ MODELS = (
     Ulimit,
     Volume,
 )
-NOT_HASHED = {InstanceSpec: {"name", "owner", "revision", "epoch", "gateway_hosts", "network_size", "max_price"}}
+NOT_HASHED = {
+    InstanceSpec: {"name", "owner", "revision", "epoch", "gateway_hosts", "network_size", "max_price", "devices"}
+}
 SPEC = InstanceSpec(
     name="iarnet-shop-web-r1-0",
     app="shop",
