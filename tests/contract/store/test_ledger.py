@@ -56,7 +56,7 @@ async def test_providers_of_one_machine_share_their_reservations(store: SqlStore
         await store.ledger.reserve([lease("a", mib=3), lease("b", mib=3, provider_id="process")], limits)
     racing = [store.ledger.reserve([lease(id, mib=3, provider_id=id)], limits) for id in limits]
     results = await asyncio.gather(*racing, return_exceptions=True)
-    assert [type(result) for result in results if result] == [InsufficientCapacity]
+    assert [type(result) for result in results if not isinstance(result, list)] == [InsufficientCapacity]
     assert [each.reserved.memory_bytes for each in await store.providers.list_states()] == [3 * MIB] * 3
 
 
