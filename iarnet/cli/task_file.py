@@ -25,7 +25,10 @@ _DEVICE_FIELDS = {"gpu_models": "gpu_models", "devices": "counts"}
 """The field of `DeviceNeeds` that each key sets."""
 _SPEC_KEYS = (TaskSpec.model_fields.keys() - {path[0] for path in _QUANTITY_NAMES}) | {*QUANTITIES, *_DEVICE_FIELDS}
 # Scalars below these keys are taken as written, so that `[sleep, 010]` and `DEBUG: true` need no quotes.
-_TEXT_KEYS = {"name", "image", "command", "entrypoint", "env", "secrets", "user", "depends_on", "placement"}
+_TEXT_KEYS = {
+    *("name", "image", "command", "entrypoint", "env", "secrets", "user"),
+    *("depends_on", "placement", "allocation"),
+}
 
 
 def read_task_file(session: CliSession, path: str) -> list[SpecFields]:

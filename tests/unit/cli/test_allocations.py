@@ -57,10 +57,12 @@ def test_pool_is_created_changed_and_deleted_once_unused(call: Call) -> None:
     assert pool["total_resources"] == member["total_resources"]
     assert pool["free_resources"]["memory_bytes"] > 0
 
-    changed = run(call, f"pools edit fast --remove memory --node {member['node']} --description Quick")
-    assert (changed["providers"], changed["members"]) == ([], pool["members"])
+    assert [node["name"] for node in run(call, "pools edit fast --node here --description Quick")["nodes"]] == [
+        "here"
+    ]
+    assert run(call, "pools edit fast --remove here")["nodes"] == []
     assert ("Quick" in call("pools", "ls").stdout, "memory" in call("pools", "show", "fast").stdout) == (True, True)
-    assert "has no member" in refuse(call, "pools edit fast --remove memory")
+    assert "has no member" in refuse(call, "pools edit fast --remove here")
 
     (task,) = run(call, "run -d --pool fast busybox")["tasks"]
     assert f"used by task {task['id']}" in refuse(call, "pools rm fast --yes")
