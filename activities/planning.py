@@ -303,6 +303,8 @@ class PlanningActivities:
         self, request: ChangeRequest, revision: Revision, snapshot: AppStateSnapshot
     ) -> RevisionPlacer:
         await self._require_pools(revision)
+        for group in sorted({c.placement.group for c in revision.components if c.placement and c.placement.group}):
+            await self._store.groups.require_membership(group)
         candidates = self._candidate_providers(snapshot)
         architectures = await find_image_architectures(self._images, revision, candidates)
         constraints = [component.placement for component in revision.components if component.placement]

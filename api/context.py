@@ -14,6 +14,7 @@ from api.views.measurement_cache import MeasurementCache
 from iarnet.analysis_service.base import ManifestAnalyzer
 from iarnet.control.adoption import AdoptionService
 from iarnet.gateway.base import Gateway
+from iarnet.groups.service import GroupService
 from iarnet.models.analysis import Analysis
 from iarnet.models.provider import ProviderHealth, ProviderInspection, ProviderRegistration
 from iarnet.models.scheduling import PolicyName
@@ -51,6 +52,7 @@ class ApiContext:
         membership: None in a process that runs no network (`iarnet api`).
         leases: None in a process that runs no network.
         adoption: None in a process that runs no network.
+        groups: None in a process that runs no network.
         gateway: None if the gateway is disabled.
         http_port: Port on which the gateway serves domains over HTTP.
         https_port: Port on which the gateway serves domains over HTTPS.
@@ -86,6 +88,7 @@ class ApiContext:
     leases: LeaseService | None = None
     adoption: AdoptionService | None = None
     tasks: TaskService | None = None
+    groups: GroupService | None = None
     gateway: Gateway | None = None
     http_port: int = 80
     https_port: int = 443

@@ -21,6 +21,7 @@ _PATH_PARAMETERS: dict[ResourceKind, str] = {
     "deployment": "deployment_id",
     "domain": "host",
     "endpoint": "instance",
+    "group": "group",
     "lease": "lease_id",
     "peer": "peer",
     "provider": "provider_id",

@@ -25,6 +25,7 @@ from activities.builds import BuildActivities
 from activities.certificates import CertificateActivities, ensure_certificate_watch
 from activities.deployments import DeploymentRecordActivities
 from activities.gossip import GossipActivities
+from activities.groups import GroupActivities
 from activities.input_claims import InputClaimActivities
 from activities.instance_recovery import RecoveryActivities
 from activities.instances import InstanceActivities
@@ -184,6 +185,8 @@ async def run_node(
         supervisor = _create_provider_supervisor(settings, adapters, connected.client, role, environment)
         tasks = _create_tasks(settings, adapters, connected.client)
         stack.push_async_callback(tasks.janitor.aclose)
+        await tasks.groups.table.load()
+        tasks.groups.register(adapters.peer_methods)
         recovery = StaleActivityRecovery(connected.client)
         watches: Sequence[WorkflowExecution] = ()
         if role == "api":
@@ -199,6 +202,8 @@ async def run_node(
         url = ""
         if role != "worker":
             network = await _start_grpc_services(stack, settings, role, adapters, token)
+            if network:
+                await stack.enter_async_context(run_in_background(tasks.groups.run(), "groups"))
             await supervisor.wait_for_host_providers()
             services = _create_api_context(settings, adapters, supervisor, tasks, connected, token, network)
             url = await stack.enter_async_context(run_api_server(settings, services))
@@ -487,6 +492,7 @@ def _create_tasks(settings: Settings, adapters: NodeAdapters, client: Client) ->
         images=adapters.builder,
         secrets=adapters.secrets,
         calls=adapters.peer_calls,
+        network=adapters.control,
         accounting=adapters.sharing.leases.accounting,
         owner=adapters.owner,
         clock=utc_now,
@@ -645,6 +651,7 @@ def _create_activities(
             certificate_activities.issue_certificate,
             reconcile_activities.reconcile_provider,
             LeaseActivities(adapters.sharing.leases).check_lease,
+            GroupActivities(tasks.groups).reconcile_group,
             AdoptionActivities(adapters.control.adoption).adopt_app,
         ],
         watches=[watch_activities.follow_provider, gossip_activities.follow_peers, tasks.activities.run_task_attempt],
@@ -702,6 +709,7 @@ def _create_api_context(
         leases=adapters.sharing.leases if network else None,
         adoption=adapters.control.adoption if network else None,
         tasks=tasks.service,
+        groups=tasks.groups if network else None,
         membership=network.membership if network else None,
         gateway=_create_composite_gateway(settings, adapters)
         if settings.gateway.enabled or not supervisor.can_own_providers

@@ -16,6 +16,7 @@ from workflows.reconcile import Reconcile
 from workflows.run_task import RunTask
 from workflows.select_providers import SelectProviders
 from workflows.stop_app import StopApp
+from workflows.swarm_group import SwarmGroup
 
 WORKFLOWS = (
     ImportApp,
@@ -32,6 +33,7 @@ WORKFLOWS = (
     Reconcile,
     Gossip,
     Lease,
+    SwarmGroup,
     RunTask,
     GpuClaim,
 )

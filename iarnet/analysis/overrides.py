@@ -51,6 +51,7 @@ PLACEMENT_FIELDS = (
     "region",
     "labels",
     "pool",
+    "group",
     "spread",
     "policy",
     "max_price",
@@ -327,8 +328,8 @@ def _override_placement(component: Component, field: str, value: str) -> Placeme
         facts["max_price"] = parse_price(value) if items else None
     elif field in ("affinity", "anti_affinity", "data"):
         facts[field] = items
-    elif field == "pool":
-        facts["pool"] = value.strip() if items else None
+    elif field in ("pool", "group"):
+        facts[field] = value.strip() if items else None
     elif field == "labels":
         if not all("=" in item for item in items):
             raise ValueError(f"{value[:60]!r} is not a list of labels, such as disk=ssd,zone=a.")

@@ -62,6 +62,7 @@ def _export_component(component: Component, analysis: Analysis, overrides: AppOv
                 "region": list(placement.regions),
                 "labels": placement.labels,
                 "pool": placement.pool,
+                "group": placement.group,
                 "spread": placement.spread or None,
                 **placement.model_dump(mode="json", include=_PLACEMENT_PREFERENCES),
             }

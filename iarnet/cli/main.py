@@ -28,6 +28,7 @@ from iarnet.cli.commands import (
     events,
     exec,
     gpus,
+    groups,
     host,
     leases,
     logs,
@@ -79,6 +80,7 @@ HELP_SECTIONS = {
         "registries",
         "network",
         "peers",
+        "groups",
         "leases",
         "adopt",
         "reconcile",
@@ -242,6 +244,7 @@ def _build_app() -> typer.Typer:
         _build_tasks_group(),
         *(_build_claims_group(), _build_allocations_group(), _build_pools_group()),
         _build_scheduler_group(),
+        _build_group("groups", "List and manage groups of nodes that share a queue.", **groups.COMMANDS),
         _build_group(
             "apps",
             "List and describe applications.",

@@ -62,6 +62,9 @@ class WorkloadOptions:
     ] = None
     allocation: Annotated[_Text, typer.Option(metavar="ID", help="Run in the capacity of this allocation.")] = None
     pool: Annotated[_Text, typer.Option(metavar="NAME", help="Run on a provider of this pool.")] = None
+    group: Annotated[
+        _Text, typer.Option(metavar="NAME", help="Run on a member of this group, in the order of its leader.")
+    ] = None
     regions: Annotated[
         _Texts, typer.Option("--region", metavar="NAME", help="Run in one of these regions. Repeatable.")
     ] = None
@@ -88,6 +91,7 @@ class WorkloadOptions:
             "providers": self.providers or None,
             "regions": self.regions or None,
             "pool": self.pool,
+            "group": self.group,
             "policy": None if self.policy is None else require_policy(self.policy, "--policy"),
             "max_price": self.max_price,
             "affinity": self.affinity or None,

@@ -1,8 +1,8 @@
-"""Notices that the stored state of an application, provider, peer, pool, task or task template has changed."""
+"""Notices that the stored state of an application, provider, peer, group, pool, task or task template has changed."""
 
 from typing import Literal, NamedTuple
 
-SubjectKind = Literal["app", "provider", "peer", "pool", "task", "task_template"]
+SubjectKind = Literal["app", "provider", "peer", "group", "pool", "task", "task_template"]
 
 
 class ChangeNotice(NamedTuple):

@@ -184,6 +184,7 @@ class PlacementConstraints(Value):
     A provider must be one of `providers`, be in one of `regions` and in the `pool`, and have all `labels`.
 
     Attributes:
+        group: Use only the providers of this group's members. Queued work also starts in the order of its leader.
         spread: Distribute the replicas, or the tasks of an array, evenly over failure domains. True means `node`.
         policy: Replaces the node's policy.
         max_price: The most that one instance may cost per hour. Without `policy`, the lowest quote wins.
@@ -197,6 +198,7 @@ class PlacementConstraints(Value):
     regions: tuple[_PlacementText, ...] = Field(default=(), max_length=64)
     labels: dict[_PlacementText, _PlacementText] = Field(default={}, max_length=32)
     pool: ComponentName | None = None
+    group: ComponentName | None = None
     spread: bool | FailureDomain = False
     policy: PolicyName | None = None
     max_price: Annotated[float, Field(ge=0, le=MAX_PRICE), STRICT_NUMBER] | None = None

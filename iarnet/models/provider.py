@@ -267,6 +267,7 @@ class ProviderState(Value):
     seen_at: Timestamp
     is_advertised: bool = False
     pools: tuple[str, ...] = ()
+    groups: tuple[str, ...] = Field(default=(), description="The groups of this node that its owner is in.")
 
 
 class ProviderEvent(Value):

@@ -34,6 +34,7 @@ class QueueSnapshot(Value):
         max_concurrent: The most tasks that may be active.
         refusals: What providers have refused, and have not had room for since.
         borrowed: The ledger's entries for the tasks of other nodes that have not exited.
+        deferred: The reason for each queued task that must wait for its turn in a group, by task ID.
         context: The node's policy, and what else the choice of a provider depends on.
     """
 
@@ -43,4 +44,5 @@ class QueueSnapshot(Value):
     max_concurrent: int
     refusals: tuple[ProviderRefusal, ...] = ()
     borrowed: tuple[Lease, ...] = ()
+    deferred: dict[str, str] = {}
     context: PlacementContext = PlacementContext()

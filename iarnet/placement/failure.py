@@ -69,7 +69,7 @@ def _choose_hint(
         return "Remove what peers do not allow, or use a provider of this node."
     if "architecture" in filters:
         return "Use an image that exists for the provider's architecture, or add a Docker engine that can build it."
-    if filters & {"price", "anti-affinity", "provider", "pool", "region", "labels"}:
+    if filters & {"price", "anti-affinity", "provider", "pool", "group", "region", "labels"}:
         return (
             f"Compare the constraints with `iarnet providers ls`. To lift one, run `iarnet retry {app} --set "
             "COMPONENT.placement.FIELD=any`. A component cannot leave its volumes."

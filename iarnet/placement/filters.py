@@ -52,6 +52,14 @@ def filter_by_provider_id(demands: Sequence[PlacementDemand], state: ProviderSta
     return None
 
 
+def filter_by_group(demands: Sequence[PlacementDemand], state: ProviderState) -> str | None:
+    """Reject a provider whose owner is not a member of the required group."""
+    for demand in demands:
+        if (group := demand.constraints.group) and group not in state.groups:
+            return f"{demand.component} requires group {group}, of which the provider's node is not a member"
+    return None
+
+
 def filter_by_region(demands: Sequence[PlacementDemand], state: ProviderState) -> str | None:
     """Reject a provider outside the required regions."""
     for demand in demands:
@@ -244,6 +252,7 @@ PLACEMENT_FILTERS: tuple[tuple[str, PlacementFilter], ...] = (
     ("pinned", filter_by_pinned_provider),
     ("provider", filter_by_provider_id),
     ("pool", filter_by_pool),
+    ("group", filter_by_group),
     ("region", filter_by_region),
     ("labels", filter_by_labels),
     ("capabilities", filter_by_capabilities),

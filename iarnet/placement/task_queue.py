@@ -73,6 +73,9 @@ def plan_dispatch(snapshot: QueueSnapshot) -> list[QueueDecision]:
     reasons: dict[str, str] = {}
     decisions: list[QueueDecision] = []
     for task in order_queue(snapshot.queued):
+        if task.id in snapshot.deferred:
+            decisions.append(QueueDecision(task.id, reason=snapshot.deferred[task.id]))
+            continue
         if task.needs_slot and slots <= 0:
             reason = f"Waiting for a slot: tasks.max_concurrent is {max_concurrent}, and all slots are in use."
             decisions.append(QueueDecision(task.id, reason=reason))

@@ -38,6 +38,7 @@ from iarnet.models.traffic import Endpoint, EndpointState, Route, Service
 from iarnet.models.usage import UsagePoint, UsageReport
 from iarnet.models.volume import VolumeRecord
 from iarnet.models.workflow_io import ChangeRequest
+from iarnet.store.group_repository import GroupRepository
 
 Clock = Callable[[], datetime]
 
@@ -969,6 +970,10 @@ class Store(Protocol):
     @property
     def task_files(self) -> TaskFileRepository:
         """The input and output files of tasks."""
+
+    @property
+    def groups(self) -> GroupRepository:
+        """Swarm groups."""
 
     @property
     def peer_leases(self) -> PeerLeaseRepository:

@@ -13,6 +13,7 @@ from iarnet.models.resources import Resources
 from iarnet.store.base import MAX_CLOCK_SKEW, Clock
 from iarnet.store.database import Database
 from iarnet.store.device_grants import read_granted
+from iarnet.store.groups import add_groups
 from iarnet.store.ledger import sum_leases
 from iarnet.store.pools import read_pools
 from iarnet.store.statements import (
@@ -111,7 +112,7 @@ class SqlProviderRepository:
 
         def work(connection: Connection) -> list[ProviderState]:
             leased, states = sum_leases(connection, now), [*select_rows(connection, _STATES).scalars()]
-            states = _add_pools(states, read_pools(connection))
+            states = add_groups(connection, _add_pools(states, read_pools(connection)))
             reserved: defaultdict[str, Resources] = defaultdict(Resources)
             for info in (state.info for state in states if state.info.id in leased):
                 reserved[info.ledger_key] += leased[info.id]

@@ -11,6 +11,7 @@ from iarnet.store.database import Database
 from iarnet.store.deployments import SqlDeploymentRepository
 from iarnet.store.domains import SqlDomainRepository
 from iarnet.store.events import SqlEventRepository
+from iarnet.store.groups import SqlGroupRepository
 from iarnet.store.input_claims import SqlInputClaimRepository
 from iarnet.store.installation import SqlInstallationRepository
 from iarnet.store.instances import SqlInstanceRepository
@@ -53,6 +54,7 @@ class SqlStore:
         self.tasks = SqlTaskRepository(database, clock)
         self.task_logs = SqlTaskLogRepository(database)
         self.task_files = SqlTaskFileRepository(database)
+        self.groups = SqlGroupRepository(database)
         self.peer_leases = SqlPeerLeaseRepository(database)
         self.controls = SqlControlRepository(database, clock)
         self.traffic = SqlTrafficRepository(database)

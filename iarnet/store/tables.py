@@ -26,6 +26,7 @@ from iarnet.models.control import ControlEntry
 from iarnet.models.deployment import DeploymentFailure, DeploymentProgress
 from iarnet.models.devices import DeviceGrant, DeviceNeeds
 from iarnet.models.domains import AcmeChallenge, Certificate, Domain
+from iarnet.models.group import GroupEntry
 from iarnet.models.host import HOST_METRICS
 from iarnet.models.instance import Instance, InstanceSpec
 from iarnet.models.network import AdvertisedProvider, Peer
@@ -484,6 +485,14 @@ pools = Table(
     metadata,
     Column("name", Text, primary_key=True),
     Column("pool", JsonDocument(Pool), nullable=False),
+)
+
+# Every read of the providers' states reads these rows.
+swarm_groups = Table(
+    "swarm_groups",
+    metadata,
+    Column("id", Text, primary_key=True),
+    Column("entry", JsonDocument(GroupEntry, cache_size=128), nullable=False),
 )
 
 task_logs = Table(

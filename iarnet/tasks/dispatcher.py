@@ -23,6 +23,7 @@ from iarnet.scheduling.context import PlacementContexts
 from iarnet.store.base import Clock, Store
 from iarnet.tasks.allocation_queue import end_overdue_requests, start_members
 from iarnet.tasks.base import TaskPolicy, TaskReservations, TaskWorkflows
+from iarnet.tasks.group_turns import GroupTurns
 from iarnet.tasks.peer_requests import PeerRequests
 
 # Applications, gossip and other processes change the capacity and the queue without waking the loops.
@@ -46,6 +47,7 @@ class TaskDispatcher:
     Attributes:
         on_dispatch: Called after each pass, with the IDs of the providers that the waiting tasks need.
         reservations: The owners of peers' providers.
+        turns: Holds back the work of groups until it has the turn.
     """
 
     def __init__(
@@ -53,6 +55,7 @@ class TaskDispatcher:
     ) -> None:
         self.on_dispatch: Callable[[frozenset[str]], None] = lambda provider_ids: None
         self.reservations = reservations
+        self.turns = GroupTurns(self.wake)
         self._store = store
         self._workflows = workflows
         self._policy = policy
@@ -100,8 +103,11 @@ class TaskDispatcher:
             if queued := await self._store.tasks.list_tasks(["queued"]):
                 remaining = await end_overdue_requests(self._store.tasks, queued, pending, self._clock())
                 await self._start_members([task for task in reversed(queued) if task.spec.allocation])
-                await self._dispatch(await self._build_snapshot(remaining, pending), pending)
+                snapshot = await self._build_snapshot(remaining, pending)
+                self.turns.offer(remaining[::-1], snapshot.providers)
+                await self._dispatch(snapshot, pending)
             else:
+                self.turns.offer((), ())
                 self._awaited = frozenset()
             self.on_dispatch(self._awaited)
             return bool(queued)
@@ -150,6 +156,7 @@ class TaskDispatcher:
             max_concurrent=self._policy.max_concurrent,
             refusals=(*self._peers.refusals, *paused, *self._refuse_stale(states.values())),
             borrowed=await self._list_borrowed_tasks(),
+            deferred=self.turns.list_deferred(unassigned, states.values()),
             context=await self._contexts.load_for_queue(known, active, queued, [*pending.values()]),
         )
 
@@ -177,6 +184,8 @@ class TaskDispatcher:
             except InsufficientCapacity:  # taken in the meantime; later tasks must not overtake this one
                 return
             fault_injection.crash_if_fault_armed("task.assigned")
+            if self.turns.heads:  # the next pass gives up the turn
+                self.wake()
             self._notices_due.set()
         # An owner may yet refuse, and another pass follows its answer. Until then, the result is provisional.
         is_provisional = bool(pending or self._peers.list_pending())

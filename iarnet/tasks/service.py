@@ -56,7 +56,7 @@ class TaskService:
         Raises:
             InsufficientCapacity: A task can never fit.
             DependencyCycle: The tasks depend on each other in a cycle.
-            NotFound: A secret, an upload, a pool or a dependency does not exist.
+            NotFound: A secret, an upload, a pool, a group or a dependency does not exist.
             InvalidInput: A name is used twice, or a secret is reserved.
             AlreadyExists: The key was used for a different submission.
         """
@@ -82,6 +82,8 @@ class TaskService:
                 await self._require_secrets(spec)
                 if spec.placement.pool:
                     await self.store.pools.get(spec.placement.pool)
+                if spec.placement.group:
+                    await self.store.groups.require_membership(spec.placement.group)
                 if spec.allocation:
                     await self.allocations.check_member(spec, states)
                 else:

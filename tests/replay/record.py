@@ -35,6 +35,7 @@ from tests.e2e.tasks import describe_script
 from tests.e2e.temporal_client import connect_client
 from tests.peers import build_peer
 from tests.replay.histories import decrypt_history, save_history
+from workers.recovery.missing_workflows import is_workflow_running
 
 GOOD = "httpd -f -p 8080 -h /etc"
 BROKEN = "sh -c 'echo the ledger is torn; exit 1'"
@@ -166,6 +167,7 @@ async def record(recorder: Recorder) -> None:
     await record_tasks(recorder)
     await record_claims(recorder)
     await record_batches(recorder)
+    await record_group(recorder)
     await record_adoption(recorder)
 
 
@@ -236,10 +238,32 @@ async def record_lease(recorder: Recorder) -> None:
     await recorder.run("Lease-failed", "Lease", "lease.other", {"lease_id": lease.id, "node": node})
 
 
+async def create_network(running: NodeProcess) -> None:
+    if running.api("GET", "/api/v1/network").json()["role"] == "none":
+        await asyncio.to_thread(running.ok, "network", "init")
+
+
+async def record_group(recorder: Recorder) -> None:
+    """Create a group, and leave it while its workflow sleeps."""
+    running = recorder.running
+    await create_network(running)
+    id = running.api("POST", "/api/v1/groups", {"name": "lab"}).raise_for_status().json()["id"]
+    handle = recorder.client.get_workflow_handle(f"group.{id}")
+    while not await is_workflow_running(recorder.client, handle.id):  # noqa: ASYNC110
+        await asyncio.sleep(0.1)
+    async for event in handle.fetch_history_events(wait_new_event=True):
+        if event.HasField("timer_started_event_attributes"):
+            break
+    await asyncio.to_thread(running.ok, "groups", "leave", "lab", "--yes")
+    await handle.result()
+    await recorder.save_run("SwarmGroup-good", handle.id)
+    await recorder.run("SwarmGroup-failed", "SwarmGroup", "group.other", {"group_id": id, "node": running.name})
+
+
 async def record_adoption(recorder: Recorder) -> None:
     """Write the record of a lost member to the node's store. The node reads it when it starts again."""
     running, clock = recorder.running, partial(datetime.now, UTC)
-    await asyncio.to_thread(running.ok, "network", "init")
+    await create_network(running)
     enrollment, key = MembershipFiles(running.data / "network").enrollment, generate_key()
     authority = load_authority(enrollment.authority_key, enrollment.authority)
     certificate = authority.issue(key.public_key(), "rack-2", admin=True, now=clock(), lifetime=timedelta(days=1))

@@ -5,7 +5,7 @@ import dataclasses
 from temporalio.common import VersioningBehavior
 from temporalio.worker import UnsandboxedWorkflowRunner, WorkflowInstance, WorkflowInstanceDetails
 
-WATCH_WORKFLOW_TYPES = ("HealthWatch", "ProviderWatch", "CertificateWatch", "Gossip", "Lease")
+WATCH_WORKFLOW_TYPES = ("HealthWatch", "ProviderWatch", "CertificateWatch", "Gossip", "Lease", "SwarmGroup")
 
 
 class AutoUpgradeWorkflowRunner(UnsandboxedWorkflowRunner):

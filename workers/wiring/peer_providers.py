@@ -245,7 +245,8 @@ class PeerProviderSupervisor:
                         before.model_copy(update={"info": attachment.provider.info})
                     )
             elif not before or state != before.model_copy(
-                update={"seen_at": state.seen_at, "pools": (), "reserved": state.reserved, "granted": state.granted}
+                update={"seen_at": state.seen_at, "reserved": state.reserved, "granted": state.granted}
+                | {"pools": (), "groups": ()}
             ):
                 await self._store.providers.save_state(state)
         for id, before in stored.items():

@@ -2,12 +2,16 @@
 
 import asyncio
 from dataclasses import replace
+from functools import partial
 
 from temporalio.client import Client
 
+from activities.groups import notify_group_workflow
 from activities.tasks import TaskActivities, TemporalTaskWorkflows
 from iarnet.config.settings import Settings
 from iarnet.config.tasks import TaskSettings
+from iarnet.groups.base import GroupHost
+from iarnet.groups.service import GroupService
 from iarnet.network.base import PeerCalls
 from iarnet.providers.base import ImageSource, Providers
 from iarnet.providers.peer.reservations import PeerReservations
@@ -36,6 +40,7 @@ class NodeTasks:
         images: ImageSource,
         secrets: SecretStore,
         calls: PeerCalls,
+        network: GroupHost,
         accounting: PeerAccounting,
         owner: str,
         clock: Clock,
@@ -46,6 +51,10 @@ class NodeTasks:
         dispatcher, policy, self.janitor = self.service.dispatcher, self.service.policy, self.service.janitor
         accounting.on_release = dispatcher.wake
         dispatcher.on_dispatch = accounting.set_awaited_providers
+        notify = partial(notify_group_workflow, client, settings.node_name)
+        self.groups = GroupService(
+            store, dispatcher, calls, network, notify, clock=clock, shares_store=settings.shares_store
+        )
         runner = TaskRunner(store, providers, images, secrets, dispatcher, self.janitor, policy, clock)
         self.activities = TaskActivities(self.service, runner)
         forwarder = ClaimPortForwarder(

@@ -304,8 +304,7 @@ def _placement(node: YamlNode) -> PlacementConstraints:
     facts: dict[str, Any] = {f"{key}s": _names(spec[key], key) for key in ("provider", "region") if key in spec}
     if "labels" in spec:
         facts["labels"] = {key: value.text("labels") for key, value in spec["labels"].mapping("labels").items()}
-    if "pool" in spec:
-        facts["pool"] = spec["pool"].text("pool")
+    facts |= {key: spec[key].text(key) for key in ("pool", "group") if key in spec}
     if "spread" in spec:
         facts["spread"] = _spread(spec["spread"])
     if "policy" in spec:
@@ -419,6 +418,7 @@ PLACEMENT_KEYS = (
     "region",
     "labels",
     "pool",
+    "group",
     "spread",
     "policy",
     "max_price",

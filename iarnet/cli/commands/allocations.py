@@ -82,6 +82,7 @@ def create_allocation(
         _Texts, typer.Option("--provider", metavar="ID", help="Use one of these providers. Repeatable.")
     ] = None,
     pool: Annotated[_Text, typer.Option(metavar="NAME", help="Use a provider of this pool.")] = None,
+    group: Annotated[_Text, typer.Option(metavar="NAME", help="Use a member of this group, in its turn.")] = None,
     regions: Annotated[
         _Texts, typer.Option("--region", metavar="NAME", help="Use one of these regions. Repeatable.")
     ] = None,
@@ -107,7 +108,7 @@ def create_allocation(
         "devices": _parse_device_counts(devices),
         "preferred_models": models,
     }
-    placement = {"providers": providers, "pool": pool, "regions": regions, "policy": policy}
+    placement = {"providers": providers, "pool": pool, "group": group, "regions": regions, "policy": policy}
     body = merge_fields(
         {"request_id": idempotency_key, "name": name, "task_type": task_type, "priority": priority},
         {

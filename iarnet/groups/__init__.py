@@ -1,0 +1,1 @@
+"""Swarm groups: membership, the election of a leader, and the order of a group's work."""
