@@ -61,7 +61,10 @@ def _provider_references(registrations: Iterable[ProviderRegistration], secret: 
 async def _find_task_references(store: Store, secret: str) -> list[str]:
     unfinished = await store.tasks.list_tasks((*WAITING_STATES, *ACTIVE_STATES))
     tasks = [
-        f"task {task.id} as {key}" for task in unfinished for key, name in task.spec.secrets.items() if name == secret
+        f"{task.kind} {task.id} as {key}"
+        for task in unfinished
+        for key, name in task.spec.secrets.items()
+        if name == secret
     ]
     if len(tasks) > _MAX_NAMED_TASKS:
         tasks[_MAX_NAMED_TASKS:] = [f"{len(tasks) - _MAX_NAMED_TASKS} more tasks"]

@@ -9,6 +9,7 @@ import structlog
 
 from iarnet.errors import Conflict, IarnetError, NotFound
 from iarnet.models.reconciliation import ManagedResource
+from iarnet.models.volume import parse_image_volume_key
 from iarnet.models.workload import TASK_APP, TASK_EPOCH, is_task_app
 from iarnet.providers.base import Provider, Providers
 from iarnet.store.base import Store
@@ -96,4 +97,6 @@ class TaskJanitor:
         last = task.attempts[-1] if task.attempts else None
         if not last or last.provider_id != provider_id or (is_instance and last.instance != resource.name):
             return False
+        if (image_volume := parse_image_volume_key(resource.name)) and image_volume[1] != last.number:
+            return False  # or each restart of a claim would leave one until the claim ends
         return task.active_attempt is not None or last.is_retained
