@@ -31,7 +31,7 @@ def matches_term(term: str, info: ProviderInfo, neighbors: Mapping[str, int]) ->
 
 def find_avoided_workload(demands: Sequence[PlacementDemand], neighbors: Mapping[str, int]) -> str | None:
     """Return why the demands must not share a node with its workloads or with each other, or None if they may."""
-    for demand in demands:
+    for demand in (each for each in demands if each.replicas):
         for term in demand.constraints.anti_affinity:
             if neighbors.get(term):
                 return f"{demand.component} avoids {term}, which runs on the provider's node"

@@ -24,9 +24,10 @@ _SAME_REGION_KM, _OTHER_REGION_KM = 100.0, 5000.0
 
 def score_best_fit(request: Request, candidate: Candidate) -> float:
     """Score by best fit: fuller memory after placement is better, which keeps large gaps for large components."""
-    total = candidate.total[MEMORY]
-    left = candidate.allocatable[MEMORY] - candidate.reserved[MEMORY] - request.amounts[MEMORY]
-    return min(1.0, 1 - left / total) if total else 0.0
+    total, held = candidate.total[MEMORY], candidate.reserved[MEMORY] + candidate.state.peer_usage.memory_bytes
+    left = candidate.allocatable[MEMORY] - held - request.amounts[MEMORY]
+    # A peer that was last reported to be too full is still asked, but after the others.
+    return 1 - left / total if 0 <= left <= total and total else 0.0
 
 
 def score_idle_cpu(request: Request, candidate: Candidate) -> float:

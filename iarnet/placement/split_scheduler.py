@@ -59,7 +59,8 @@ class SplitScheduler:
     def place(self, groups: Sequence[Sequence[PlacementDemand]]) -> list[ProviderAssignment]:
         """Return an assignment for each demand. Raises `InsufficientCapacity`."""
         units = [unit for group in groups for unit in _split_into_units(group)]
-        for unit in (u for u in units if not u.is_spread):
+        # Of two that must no longer share a node, the one that has its data there stays.
+        for unit in sorted((u for u in units if not u.is_spread), key=lambda u: not any(d.pinned for d in u.demands)):
             if provider_id := next((id for id in unit.current if self._can_stay(unit, id)), None):
                 self._assign(unit, provider_id)
         for unit in (u for u in units if u not in self._chosen and any(d.pinned for d in u.demands)):
@@ -120,7 +121,8 @@ class SplitScheduler:
         self._chosen[unit] = provider_id
         instances = [demand.resources for demand in unit.demands for _ in range(demand.replicas)]
         self._states[provider_id] = add_reservation(self._states[provider_id], instances)
-        self._context = add_workloads(self._context, [(self._get_node(provider_id), d.names) for d in unit.demands])
+        node = self._get_node(provider_id)
+        self._context = add_workloads(self._context, [(node, d.names) for d in unit.demands if d.replicas])
 
     def _rank(self, units: Sequence[_Unit]) -> Ranking:
         return rank_providers(
