@@ -1,5 +1,6 @@
 """Options that select a placement policy, or declare the attributes of a provider."""
 
+from math import inf
 from typing import Annotated, Any
 
 import typer
@@ -24,6 +25,13 @@ def require_policy(name: str, where: str) -> str:
     if name not in POLICY_NAMES:
         raise InvalidInput(f"Unknown policy `{name}`.", where=where, hint=f"Use one of: {', '.join(POLICY_NAMES)}.")
     return name
+
+
+def require_price(price: float) -> float:
+    """Return the value of `--max-price`, or raise `InvalidInput`. JSON has no infinity."""
+    if not 0 <= price < inf:
+        raise InvalidInput(f"{price:g} is not a price.", where="--max-price", hint="Use a number such as 0.25.")
+    return price
 
 
 def parse_attributes(texts: list[str] | None, current: dict[str, Any] | None = None) -> dict[str, Any]:

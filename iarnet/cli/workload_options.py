@@ -9,7 +9,7 @@ from typing import Annotated, Any
 import typer
 
 from iarnet.cli.arguments import parse_key_values
-from iarnet.cli.placement_options import require_policy
+from iarnet.cli.placement_options import require_policy, require_price
 from iarnet.cli.session import CliSession
 from iarnet.cli.task_fields import SpecFields, merge_fields, parse_quantity_options
 from iarnet.cli.variables import parse_assignments, read_env_files
@@ -93,7 +93,7 @@ class WorkloadOptions:
             "pool": self.pool,
             "group": self.group,
             "policy": None if self.policy is None else require_policy(self.policy, "--policy"),
-            "max_price": self.max_price,
+            "max_price": None if self.max_price is None else require_price(self.max_price),
             "affinity": self.affinity or None,
             "anti_affinity": self.anti_affinity or None,
             "data": self.data or None,

@@ -33,7 +33,9 @@ def draw_provider(number: int, rng: Random) -> ProviderState:
         number, Resources(cpu_millis=1000 * cores, memory_bytes=gib * GIB, gpu_millis=1000 * gpus), rng
     )
     # Two providers share a machine, and some have no limit on CPU.
-    info = state.info.model_copy(update={"node_id": "", "machine": "shared", "region": "region-1"} if number < 2 else {})
+    info = state.info.model_copy(
+        update={"node_id": "", "machine": "shared", "region": "region-1"} if number < 2 else {}
+    )
     return state.model_copy(update={"info": info, "limits": rng.choice((state.limits, ProviderLimits()))})
 
 

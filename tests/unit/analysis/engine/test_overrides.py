@@ -71,6 +71,8 @@ def test_validates_values_without_an_analysis() -> None:
         ("api.health.interval", "soon", "duration", "30s"),
         ("api.placement.labels", "ssd", "not a list of labels", ""),
         ("api.placement.spread", "yes", "neither true nor false", ""),
+        ("api.placement.policy", "cheapest", "'first-fit', 'bin-pack'", ""),
+        ("api.placement.max_price", "free", "not a price", ""),
         ("api.health.service", "a b", "match pattern", ""),
         ("api.limits.request", "1", "field 'limits.request'", "'limits.requests'"),
         ("api.limits.requests", "0", "greater than or equal to 1", ""),
@@ -145,6 +147,8 @@ def test_env_values_and_secrets() -> None:
 def test_placement_fields() -> None:
     api = with_overrides("api", placement__provider="a, b", placement__region="any", placement__labels="k=v,x=y=z")
     assert api.placement == PlacementConstraints(providers=("a", "b"), labels={"k": "v", "x": "y=z"})
+    api = with_overrides("api", placement__spread="region", placement__max_price="0.5", placement__affinity="a=b,c")
+    assert api.placement == PlacementConstraints(spread="region", max_price=0.5, affinity=("a=b", "c"))
 
 
 def test_limit_and_ejection_fields() -> None:
