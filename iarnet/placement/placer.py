@@ -114,6 +114,10 @@ class Placer:
         pairs = [(candidate, self.get_state(id)) for id, candidate in self._candidates.items()]
         return rank_candidates(self._get_request(demand), pairs)
 
+    def is_avoided(self, demand: PlacementDemand, provider_id: str) -> bool:
+        """Return whether a provider's node runs a workload that the demand avoids, so that capacity would not help."""
+        return bool(find_avoided_workload([demand], self._candidates[provider_id].neighbors))
+
     def get_state(self, provider_id: str) -> ProviderState:
         """Return a provider's state with the reservations of the bookings."""
         candidate = self._candidates[provider_id]

@@ -92,7 +92,7 @@ def plan_dispatch(snapshot: QueueSnapshot) -> list[QueueDecision]:
             decisions.append(QueueDecision(task.id))
             continue
         fitting = (id for id, state in drained.items() if not find_provider_rejection([demand], state))
-        future = {sibling for id in fitting for sibling in pools[id]}
+        future = {sibling for id in fitting if not placer.is_avoided(demand, id) for sibling in pools[id]}
         reason = _BEHIND_OTHERS if future and future <= held else _explain_wait(placer.rank(demand), refused)
         reasons[key] = _BEHIND_OTHERS if future else reason
         held |= future

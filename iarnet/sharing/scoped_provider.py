@@ -134,11 +134,12 @@ class MemberScope:
         return await run_to_completion(self._deploy(spec.model_copy(update={"owner": self.owner}), secrets, inputs))
 
     async def reserve_task(
-        self, name: str, resources: Resources, needs: DeviceNeeds = NO_DEVICE_NEEDS
+        self, name: str, resources: Resources, needs: DeviceNeeds = NO_DEVICE_NEEDS, max_price: float | None = None
     ) -> tuple[DeviceGrant, ...]:
         """Hold resources for a task that is about to be deployed. See `ProviderScope.reserve_task`."""
         accounting = self.leases.accounting
         # Checked first, so that a refusal opens no lease.
+        self._require_price(resources, max_price)
         await accounting.require_task_capacity(await self._preview_task_lease(), name, resources, needs)
         async with self.partition.lock(_require_instance_name(name)), self.hold_lease(TASK_APP) as lease:
             return await accounting.reserve_task(lease, name, resources, needs)

@@ -49,12 +49,18 @@ class TaskReservations(Protocol):
     """The owners of peers' providers. All methods raise the errors of the provider contract."""
 
     async def reserve(
-        self, provider: ProviderInfo, instance: str, resources: Resources, needs: DeviceNeeds
+        self,
+        provider: ProviderInfo,
+        instance: str,
+        resources: Resources,
+        needs: DeviceNeeds,
+        max_price: float | None = None,
     ) -> tuple[DeviceGrant, ...]:
         """Have resources held for an instance for 60 s, and return its devices. Idempotent.
 
         Raises:
             InsufficientCapacity: The owner has no room.
+            ProviderRefused: The owner's quote exceeds `max_price`.
         """
         ...
 

@@ -69,7 +69,8 @@ class PeerRequests:
                 task, resources = pending[0], pending[0].spec.resources.to_resources()
                 name = task.next_instance
                 try:
-                    devices = await self._reservations.reserve(info, name, resources, task.spec.devices)
+                    needs, max_price = task.spec.devices, task.spec.placement.max_price
+                    devices = await self._reservations.reserve(info, name, resources, needs, max_price)
                     await self._tasks.assign(task.id, assume_peer_limit(provider), self._max_active, devices)
                 except IarnetError as error:
                     self._add_refusal(info, task, error)

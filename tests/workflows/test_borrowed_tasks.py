@@ -10,6 +10,7 @@ from iarnet.errors import InsufficientCapacity, ProviderRefused
 from iarnet.models.instance import InstanceSpec
 from iarnet.models.peer_workloads import MAX_PEER_TASKS
 from iarnet.models.resources import MIB, Resources
+from iarnet.models.scheduling import ProviderAttributes
 from iarnet.models.workload import TASK_APP, TASK_EPOCH, build_task_instance_name
 from iarnet.providers.base import LOCAL_PROVIDER_ID
 from tests.contract.docker_engine import IMAGE
@@ -52,6 +53,20 @@ async def test_reservation_outlasts_checks_and_its_release_wakes_a_waiting_borro
         await waiting
         await bob.reserve_task(name, _SMALL)
         assert await list_reserved_mib(node) == [8]
+
+
+async def test_owner_refuses_bids_below_its_current_price(client: Client, tmp_path: Path) -> None:
+    async with open_owner(client, tmp_path) as node, node.run():
+        name, core = build_task_instance_name("a", 1), _SMALL.model_copy(update={"cpu_millis": 1000})
+        await (await node.get_scope()).reserve_task(name, core, max_price=0)
+        node.provider.info = node.provider.info.model_copy(update={"attributes": ProviderAttributes(core_price=2)})
+        bob = await node.get_scope("bob")
+        with pytest.raises(ProviderRefused, match="quotes 2 per hour, more than the maximum of 1"):
+            await bob.reserve_task(name, core, max_price=1)
+        with pytest.raises(ProviderRefused, match=r"quotes 0\.2 per hour"):
+            await bob.deploy(build_spec(max_price=0.1), {})
+        assert await list_reserved_mib(node) == [8]
+        await bob.reserve_task(name, core, max_price=2)
 
 
 async def test_exited_task_is_freed_and_cannot_be_started_again(client: Client, tmp_path: Path) -> None:

@@ -44,7 +44,9 @@ class ProviderScope(Protocol):
         """
         ...
 
-    async def reserve_task(self, name: str, resources: Resources, needs: DeviceNeeds) -> tuple[DeviceGrant, ...]:
+    async def reserve_task(
+        self, name: str, resources: Resources, needs: DeviceNeeds, max_price: float | None = None
+    ) -> tuple[DeviceGrant, ...]:
         """Hold resources for a task's instance for 60 s, or until it is deployed or removed. Idempotent.
 
         Returns:
@@ -52,7 +54,7 @@ class ProviderScope(Protocol):
 
         Raises:
             InsufficientCapacity: They exceed a limit, or the owner's own tasks are waiting for them.
-            ProviderRefused: The borrower's tasks were evicted.
+            ProviderRefused: The borrower's tasks were evicted, or the quote exceeds `max_price`.
         """
 
     async def hold_allocation(self, name: str, duration_s: float) -> float:

@@ -81,7 +81,9 @@ class ReservationResult(Value):
 
 
 class ReservationArguments(InstanceArguments, DemandArguments):
-    """The instance of a task, which does not exist yet, and its resources."""
+    """The instance of a task, which does not exist yet, its resources, and the most that it pays per hour."""
+
+    max_price: float | None = None
 
 
 class HoldArguments(InstanceArguments):
@@ -196,7 +198,8 @@ class Feed(Generic[Arguments, Result]):
 
 
 async def _reserve_task(scope: ProviderScope, arguments: ReservationArguments) -> ReservationResult:
-    return ReservationResult(devices=await scope.reserve_task(arguments.name, arguments.resources, arguments.devices))
+    devices = await scope.reserve_task(arguments.name, arguments.resources, arguments.devices, arguments.max_price)
+    return ReservationResult(devices=devices)
 
 
 async def _check_health(scope: ProviderScope, _: NoArguments) -> HealthReport:

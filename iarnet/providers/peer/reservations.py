@@ -19,12 +19,17 @@ class PeerReservations:
         self._calls = calls
 
     async def reserve(
-        self, provider: ProviderInfo, instance: str, resources: Resources, needs: DeviceNeeds
+        self,
+        provider: ProviderInfo,
+        instance: str,
+        resources: Resources,
+        needs: DeviceNeeds,
+        max_price: float | None = None,
     ) -> tuple[DeviceGrant, ...]:
         """Ask the owner to hold resources for a task's instance, and return the devices that it has picked."""
         from iarnet.providers.peer.methods import RESERVE_TASK, ReservationArguments
 
-        arguments = ReservationArguments(name=instance, resources=resources, devices=needs)
+        arguments = ReservationArguments(name=instance, resources=resources, devices=needs, max_price=max_price)
         return (await self._connect(provider).call(RESERVE_TASK, arguments)).devices
 
     async def wait_for_capacity(self, provider: ProviderInfo, resources: Resources, needs: DeviceNeeds) -> None:
