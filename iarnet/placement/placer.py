@@ -115,7 +115,7 @@ class Placer:
         return rank_candidates(self._get_request(demand), pairs)
 
     def is_avoided(self, demand: PlacementDemand, provider_id: str) -> bool:
-        """Return whether a provider's node runs a workload that the demand avoids, so that capacity would not help."""
+        """Return whether the demand avoids a workload on a provider's node, so that capacity would not help."""
         return bool(find_avoided_workload([demand], self._candidates[provider_id].neighbors))
 
     def get_state(self, provider_id: str) -> ProviderState:
