@@ -4,6 +4,7 @@ from datetime import datetime
 from functools import partial
 
 from iarnet.models.task import ACTIVE_STATES, WAITING_STATES, Task, TaskError
+from iarnet.planning.claim_lifecycle import evict_attempt
 from iarnet.planning.task_lifecycle import decide_attempt, request_stop
 from iarnet.store.base import Store
 
@@ -17,14 +18,18 @@ async def stop_group_work(store: Store, name: str, now: datetime) -> None:
             await store.tasks.update(task.id, partial(_stop, error=error, now=now))
 
 
-async def vacate_former_members(store: Store, name: str, now: datetime) -> None:
-    """Take this node's work for a group off the providers of nodes that have left it. Idempotent."""
+async def vacate_former_members(store: Store, name: str) -> None:
+    """Take this node's work for a group off the providers of nodes that have left it. Idempotent.
+
+    Claims and allocations are queued again, and so is a task that has retries left.
+    """
     outside = {state.info.id for state in await store.providers.list_states() if name not in state.groups}
     for task in await store.tasks.list_tasks(ACTIVE_STATES):
         if task.spec.placement.group == name and (id := task.attempts[-1].provider_id) in outside:
             message = f"The node of provider {id} has left group {name}."
-            error = TaskError(code="Cancelled", message=message, where=id, hint="Submit it again.")
-            await store.tasks.update(task.id, partial(_stop, error=error, now=now))
+            hint = "Set retries to have such a task run again."
+            cause = TaskError(code="GroupMemberLeft", message=message, where=id, hint=hint)
+            await store.tasks.update(task.id, partial(evict_attempt, number=task.attempts[-1].number, cause=cause))
 
 
 def _stop(task: Task, *, error: TaskError, now: datetime) -> Task:

@@ -42,8 +42,7 @@ class GroupService:
     Methods that take a group raise `NotFound` unless this node is a member or invited, and `Conflict` if several
     invitations have the name. Those that change it raise `Forbidden` outside a network.
 
-    Attributes:
-        notify: Signals the `SwarmGroup` workflow of the group with this ID, and starts it unless it is running.
+    `notify` signals the `SwarmGroup` workflow of the group with an ID, which then calls `reconcile`.
     """
 
     def __init__(
@@ -58,9 +57,9 @@ class GroupService:
         shares_store: bool = False,
         timing: GroupTiming = GroupTiming(),
     ) -> None:
-        self.notify = notify
         self.table = GroupTable(store.groups)
         self._exchange = GroupExchange(self.table, dispatcher.turns, calls, host, timing)
+        self._notify = notify
         self._store = store
         self._dispatcher = dispatcher
         self._calls = calls
@@ -167,7 +166,7 @@ class GroupService:
                 await stop_group_work(self._store, entry.name, self._clock())
                 await self.table.delete(group_id)
             else:
-                await vacate_former_members(self._store, entry.name, self._clock())
+                await vacate_former_members(self._store, entry.name)
         self._dispatcher.wake()
         if entry.state == "left":
             return None
@@ -235,7 +234,7 @@ class GroupService:
             for group_id in sorted(self.table.unannounced):
                 self.table.unannounced.discard(group_id)
                 try:
-                    await self.notify(group_id)
+                    await self._notify(group_id)
                 except IarnetError as error:
                     log.warning("notifying the workflow of a group failed", group=group_id, problem=error.message)
                     self.table.unannounced.add(group_id)

@@ -41,6 +41,9 @@ class AllocationHolder:
         with suppress(NotFound):  # attaches a peer's provider, which is then measured and ready for tasks
             self.providers.get(provider_id)
         while not (allocation.is_stop_requested or lifecycle.has_expired(allocation, self.clock())):
+            if cause := allocation.attempts[-1].error:  # its provider has left its group
+                await self._release_at_owner(allocation)
+                return await self._requeue(allocation, IarnetError(cause.message))
             if time.monotonic() >= check_at or lifecycle.get_terms(allocation).renew_until:
                 try:
                     await self._confirm(allocation)

@@ -8,9 +8,11 @@ import pytest
 from sqlalchemy import Connection, func, select, text
 
 from iarnet.errors import StoreUnavailable
+from iarnet.groups.records import create_record
 from iarnet.models.app import AppEvent, AppOverrides
 from iarnet.models.change_notice import MAX_BATCH_SIZE, ChangeBatch
 from iarnet.models.deployment import DeploymentProgress
+from iarnet.models.group import GroupEntry
 from iarnet.models.resources import GIB, Resources
 from iarnet.store import tables
 from iarnet.store.factory import open_database, open_store
@@ -29,6 +31,7 @@ from tests.contract.store.builders import (
 )
 from tests.contract.store.test_domains import certificate, domain
 from tests.contract.store.test_task_templates import build_template
+from tests.network_credentials import InMemoryNetwork
 from tests.peers import build_peer
 
 Watch = AsyncGenerator[ChangeBatch, None]
@@ -97,6 +100,18 @@ async def test_task_templates_are_reported(store: SqlStore, watch: Watch, clock:
         assert await drain(store, watch) == {("task_template", "greet")}
     await store.task_templates.delete("greet")
     assert await drain(store, watch) == {("task_template", "greet")}
+
+
+async def test_groups_are_reported(store: SqlStore, watch: Watch, clock: ManualClock) -> None:
+    record = create_record(InMemoryNetwork().add_member("ann"), "lab", 2, clock())
+    for state in ("invited", "member"):
+        await store.groups.save(
+            entry := GroupEntry(state=state, invitation=record.seats[0].invitation, record=record)
+        )
+        assert await drain(store, watch) == {("group", entry.id)}
+    assert await store.groups.list_entries() == [entry]
+    await store.groups.delete(entry.id)
+    assert await drain(store, watch) == {("group", entry.id)}
 
 
 async def test_rolled_back_write_is_not_reported(store: SqlStore, watch: Watch, url: str) -> None:
