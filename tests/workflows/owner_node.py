@@ -14,6 +14,7 @@ from temporalio.client import Client
 
 from activities.input_claims import InputClaimActivities
 from activities.leases import LeaseActivities
+from iarnet.config.devices import DeviceSettings
 from iarnet.config.settings import Settings
 from iarnet.config.sharing import SharingSettings
 from iarnet.models.container import ContainerOptions
@@ -22,6 +23,7 @@ from iarnet.models.network import Member
 from iarnet.models.provider import ProviderState
 from iarnet.models.resources import GIB, MIB, Capacity, Resources
 from iarnet.providers.base import LOCAL_PROVIDER_ID, Provider
+from iarnet.providers.docker.factory import DockerOptions
 from iarnet.providers.registry import ProviderRegistry
 from iarnet.secrets.encrypted_store import EncryptedSecretStore
 from iarnet.sharing.leases import LeaseService
@@ -83,8 +85,10 @@ class OwnerNode:
 
 
 @asynccontextmanager
-async def open_owner(client: Client, directory: Path, **sharing: Any) -> AsyncIterator[OwnerNode]:
-    """Yield a node with the given `sharing` settings, and remove what it leaves on the engine and in Temporal."""
+async def open_owner(
+    client: Client, directory: Path, machine: tuple[DeviceSettings, ...] = (), /, **sharing: Any
+) -> AsyncIterator[OwnerNode]:
+    """Yield a node with the devices in `machine` and the given `sharing` settings, and remove what it leaves."""
     name, url = f"t{secrets.token_hex(4)}", engine_url()
     keyed: Any = {
         "data_converter": create_data_converter(_KEY, client.namespace, clock),
@@ -95,11 +99,15 @@ async def open_owner(client: Client, directory: Path, **sharing: Any) -> AsyncIt
         store = await new_store(directory / "iarnet.db", clock)
         stack.push_async_callback(store.aclose)
         secret_store = EncryptedSecretStore(store.secrets, _KEY)
-        providers = ProviderRegistry(node=name, owner=name, secrets=secret_store)
+        providers = ProviderRegistry(
+            node=name, owner=name, secrets=secret_store, docker=DockerOptions(devices=machine)
+        )
         stack.push_async_callback(providers.aclose)
         provider = await providers.discover_local_docker([url])
         assert provider
-        capacity = Capacity(total=CAPACITY, used=Resources(), available=CAPACITY)
+        devices = (await provider.capacity()).devices if machine else ()
+        total = CAPACITY + Resources(gpu_millis=1000 * sum(each.kind == "gpu" for each in devices))
+        capacity = Capacity(total=total, used=Resources(), available=total, devices=devices)
         health = await provider.check_health()
         await store.providers.save_state(
             ProviderState(info=provider.info, status="active", capacity=capacity, health=health, seen_at=clock())

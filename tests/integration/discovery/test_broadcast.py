@@ -12,7 +12,8 @@ from datetime import datetime
 from pathlib import Path
 from typing import Any
 
-from iarnet.models.network import NodeLoad
+from iarnet.models.devices import Device
+from iarnet.models.network import AdvertisedProvider, NodeLoad
 from iarnet.models.resources import GIB, Resources
 from iarnet.network.discovery import broadcast
 from tests.e2e.hosts import Host, Internet
@@ -118,7 +119,14 @@ async def test_messages_have_the_documented_format(internet: Internet) -> None:
     with open_socket(neighbor, port=PORT) as udp, open_socket(neighbor) as asker:
         async with run_node("a", "10.130.0.1:1", method="broadcast") as a:
             resources = Resources(cpu_millis=8000, memory_bytes=16 * GIB, gpu_millis=1000)
-            a.update(mode="Master", resources=resources, load=NodeLoad(cpu=0.25, available_memory_bytes=8 * GIB))
+            gpu = Device(id="gpu0", model="A100", memory_bytes=40 * GIB)
+            a.update(
+                mode="Master",
+                resources=resources,
+                load=NodeLoad(cpu=0.25, available_memory_bytes=8 * GIB),
+                providers=(AdvertisedProvider(id="local-docker", type="docker", devices=(gpu,)),),
+                supported_models=("x" * 100,) * 64,
+            )
             assert [(await receive(udp))["message_type"] for _ in range(3)] == ["Query", "Announce", "Announce"]
             asker.sendto(QUERY, EVERYONE)
             reply = await receive(asker)
@@ -134,8 +142,8 @@ async def test_messages_have_the_documented_format(internet: Internet) -> None:
                 "cpu_cores": 8,
                 "total_memory_mb": 16384,
                 "available_memory_mb": 8192,
-                "gpus": [{"index": 0}],
-                "supported_models": [],
+                "gpus": [{"index": 0, "name": "A100", "memory_mb": 40960}],
+                "supported_models": ["x" * 100] * 19,  # as many as fit
                 "current_load": 0.25,
             },
             "allow_remote_access": True,

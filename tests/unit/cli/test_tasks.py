@@ -45,6 +45,11 @@ def test_options_become_the_spec_and_end_at_the_image(call: Call) -> None:
         ("--memory 512 busybox", "needs a unit, such as 512Mi"),
         ("--timeout soon busybox", "--timeout"),
         ("--memory 1Ti busybox", "nearest fit is memory"),
+        ("--gpus 1.5 busybox", "whole number of GPUs"),
+        ("--gpu-model A100 busybox", "no GPU is requested"),
+        ("--device fpga=1 busybox", "fpga 1 requested, provider has none"),
+        ("--device fpga=some busybox", "whole number from 1"),
+        ("--device gpu=1 busybox", "--gpus N"),
         ("--param a=b busybox", "needs a template"),
         ("--template absent", "not found"),
         ("--template absent busybox", "replaces IMAGE"),
@@ -114,6 +119,15 @@ def test_task_file_keeps_text_as_written_and_resolves_dependencies(call: Call) -
 def test_error_in_a_task_file_names_its_line(call: Call, entry: str, text: str) -> None:
     done = call("tasks", "submit", "-", stdin=f"tasks:\n- image: busybox\n  {entry}\n")
     assert (done.exit_code, text in done.stderr, "standard input:3" in done.stderr) == (125, True, True), done.stderr
+
+
+def test_device_needs_survive_a_template_file(call: Call) -> None:
+    text = "{image: busybox, gpu: 0.5, gpu_models: [A100, 4090], gpu_memory: 24Gi, devices: {fpga: 2}}"
+    for _ in range(2):
+        assert call("tasks", "templates", "set", "train", "-", stdin=text).exit_code == 0
+        needs = json.loads(call("tasks", "templates", "show", "train", "--json").stdout)["spec"]["devices"]
+        assert needs == {"gpu_models": ["A100", "4090"], "gpu_memory_bytes": 24 * 2**30, "counts": {"fpga": 2}}
+        text = call("tasks", "templates", "show", "train").stdout
 
 
 def test_cycle_in_a_task_file_is_refused(call: Call) -> None:

@@ -13,7 +13,9 @@ from iarnet.models.network import AdvertisedProvider, NodeInfo, NodeLoad
 from iarnet.models.provider import ProviderHealth, ProviderInfo, ProviderState
 from iarnet.models.resources import GIB, Capacity, Resources
 from iarnet.network.description import check_node_id, describe_node, get_update_gap_s, quantize
+from tests.contract.store.builders import lease
 from tests.stores import new_store
+from tests.unit.placement.test_devices import build_gpu, build_host
 
 NODE_ID = "0b5e3f0e-6a55-8c0f-9d3c-1f2a3b4c5d6e"
 
@@ -85,3 +87,22 @@ def test_only_load_updates_wait_and_they_wait_longer_in_a_large_network() -> Non
     lost = provider.model_copy(update={"status": "unreachable"})
     for update in ({"providers": (lost,)}, {"allow_remote_access": False}, {"address": "box:50051"}):
         assert get_update_gap_s(published, published.model_copy(update=update), 10_000) == 0
+
+
+async def test_gpu_utilization_is_never_advertised_grants_wait_and_health_does_not(store, tmp_path):
+    settings = Settings(data_dir=tmp_path, node_name="here")
+
+    async def describe(**fields):
+        state = build_host(build_gpu("a", **fields))
+        await store.providers.save_state(
+            state.model_copy(update={"info": state.info.model_copy(update={"home": "here"})})
+        )
+        return await describe_node(settings, store, node_id=NODE_ID)
+
+    idle = await describe(utilization=0.0)
+    assert (await describe(utilization=1.0)).providers == idle.providers
+    assert get_update_gap_s(idle, await describe(health="unhealthy"), 0) == 0
+    half = Resources(gpu_millis=500)
+    await store.ledger.reserve([lease("web", resources=half)], {"box": half})
+    granted = await describe()
+    assert (granted.gpus[0].used_millis, get_update_gap_s(idle, granted, 0)) == (500, 10)
