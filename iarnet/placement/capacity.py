@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from iarnet.models.devices import NO_DEVICE_NEEDS, DeviceNeeds
 from iarnet.models.provider import ProviderState
 from iarnet.models.resources import Capacity, MachineCapacity, ProviderLimits, Resources
-from iarnet.placement.devices import grant_devices
+from iarnet.placement.devices import grant_devices, sum_free_gpu_millis
 
 MACHINE_RESOURCES = ("memory_bytes", "gpu_millis", "cpu_millis")
 """The resources that an instance gets from a single machine of a cluster."""
@@ -64,6 +64,8 @@ def allocatable_resources(state: ProviderState) -> Resources:
 def free_resources(state: ProviderState) -> Resources:
     """Return the resources that can still be reserved on a provider; zero for those that are unknown."""
     free, unknown = allocatable_resources(state).minus(state.reserved), state.capacity.unknown
+    if not all(device.is_healthy for device in state.capacity.devices):
+        free = free.model_copy(update={"gpu_millis": min(free.gpu_millis, sum_free_gpu_millis(state))})
     return free.model_copy(update=dict.fromkeys(unknown, 0)) if unknown else free
 
 

@@ -143,6 +143,12 @@ def release_instance_devices(state: ProviderState, instances: Iterable[Instance]
     return state.model_copy(update={"capacity": state.capacity.model_copy(update={"devices": tuple(devices)})})
 
 
+def sum_free_gpu_millis(state: ProviderState) -> int:
+    """Return the thousandths that are free on a provider's healthy GPUs."""
+    allocator = DeviceAllocator(state.capacity.devices, state.granted)
+    return sum(allocator.get_free_millis(device) for device in state.capacity.devices if device.kind == GPU)
+
+
 def sum_granted_millis(grants: Iterable[DeviceGrant]) -> Mapping[str, int]:
     """Return the granted thousandths by device ID; zero for any other ID."""
     sums = Counter[str]()

@@ -101,8 +101,9 @@ async def test_gpu_utilization_is_never_advertised_grants_wait_and_health_does_n
 
     idle = await describe(utilization=0.0)
     assert (await describe(utilization=1.0)).providers == idle.providers
-    assert get_update_gap_s(idle, await describe(health="unhealthy"), 0) == 0
     half = Resources(gpu_millis=500)
     await store.ledger.reserve([lease("web", resources=half)], {"box": half})
     granted = await describe()
     assert (granted.gpus[0].used_millis, get_update_gap_s(idle, granted, 0)) == (500, 10)
+    broken = await describe(health="unhealthy")
+    assert (broken.providers[0].available.gpu_millis, get_update_gap_s(granted, broken, 0)) == (0, 0)
