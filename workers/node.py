@@ -493,7 +493,7 @@ def _create_tasks(settings: Settings, adapters: NodeAdapters, client: Client) ->
         secrets=adapters.secrets,
         calls=adapters.peer_calls,
         network=adapters.control,
-        accounting=adapters.sharing.leases.accounting,
+        leases=adapters.sharing.leases,
         owner=adapters.owner,
         clock=utc_now,
     )

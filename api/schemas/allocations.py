@@ -60,6 +60,7 @@ class ResourceRequest(Value):
         request_id: Repeating a request with the same ID returns the first one's allocation.
         task_type: Describes the work, for listings.
         priority: As for tasks. The names stand for -100, 0, 100 and 200.
+        preemptible: Whether a higher priority may take its capacity, which stops the work in it.
         timeout_secs: How long it may wait for capacity.
         duration_secs: How long the capacity is held, unless the allocation is renewed or released.
     """
@@ -71,6 +72,7 @@ class ResourceRequest(Value):
     priority: (
         Annotated[int, Field(ge=-1000, le=1000), STRICT_NUMBER] | Literal["low", "normal", "high", "critical"]
     ) = 0
+    preemptible: StrictBoolean = True
     timeout_secs: _Seconds = 60
     duration_secs: _Seconds = 3600
     placement: PlacementConstraints = PlacementConstraints()
@@ -93,6 +95,7 @@ class ResourceRequest(Value):
             ),
             placement=PlacementConstraints(**dict(self.placement) | {"data": preferred}),
             priority=_PRIORITIES[self.priority] if isinstance(self.priority, str) else self.priority,
+            preemptible=self.preemptible,
             timeout_s=0,
         )
 

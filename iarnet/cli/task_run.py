@@ -18,7 +18,7 @@ from iarnet.cli.task_fields import SpecFields
 from iarnet.cli.task_output import TaskPrinter, print_failures
 from iarnet.cli.task_transfer import create_output_directory
 from iarnet.errors import IarnetError, InvalidInput
-from iarnet.models.task import Task
+from iarnet.models.task import GANG_FAILED_CODE, Task
 
 _MAX_EXIT_CODE = 255
 
@@ -82,14 +82,16 @@ def run_attached(session: CliSession, specs: Sequence[SpecFields], key: str | No
 
 
 def exit_with_result(session: CliSession, tasks: Sequence[Task]) -> NoReturn:
-    """Report the tasks that did not succeed, and exit with the code of the first one that was not skipped."""
+    """Report the tasks that did not succeed, and exit with the code of the first one that failed by itself."""
     print_failures(session.output, tasks)
-    codes = (get_exit_code(task) for task in sorted(tasks, key=lambda task: task.state == "skipped"))
+    codes = map(get_exit_code, sorted(tasks, key=_failed_with_another))
     raise typer.Exit(next(filter(None, codes), exit_codes.EXIT_OK))
 
 
 def get_exit_code(task: Task) -> int:
     """Return the exit code for a finished task. It is 0 only if the task succeeded, whatever its program returned."""
+    if task.attempts and task.attempts[-1].was_preempted and task.state == "failed":
+        return exit_codes.EXIT_TASK_STOPPED
     if task.state == "failed" and task.exit_code and 0 < task.exit_code <= _MAX_EXIT_CODE:
         return task.exit_code
     codes = {
@@ -98,6 +100,10 @@ def get_exit_code(task: Task) -> int:
         "stopped": exit_codes.EXIT_TASK_STOPPED,
     }
     return codes.get(task.state, exit_codes.EXIT_TASK_ERROR)
+
+
+def _failed_with_another(task: Task) -> bool:
+    return task.state == "skipped" or (task.error is not None and task.error.code == GANG_FAILED_CODE)
 
 
 def _choose_key(key: str | None) -> str:

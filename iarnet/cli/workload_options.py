@@ -56,7 +56,13 @@ class WorkloadOptions:
     stop_grace_period: Annotated[
         _Text, typer.Option(metavar="DURATION", help="Time between SIGTERM and SIGKILL.")
     ] = None
-    priority: Annotated[int | None, typer.Option(metavar="N", help="Higher starts first. Defaults to 0.")] = None
+    priority: Annotated[
+        int | None, typer.Option(metavar="N", help="Higher starts first, and preempts lower. Defaults to 0.")
+    ] = None
+    preemptible: Annotated[
+        bool | None,
+        typer.Option("--preemptible/--no-preemptible", help="Let a higher priority stop it. On by default."),
+    ] = None
     providers: Annotated[
         _Texts, typer.Option("--provider", metavar="ID", help="Run on one of these providers. Repeatable.")
     ] = None
@@ -102,7 +108,7 @@ class WorkloadOptions:
         devices = {"gpu_models": self.gpu_models or None, "counts": _parse_device_counts(self.devices) or None}
         # One layer for each group of options.
         return merge_fields(
-            {"name": self.name, "priority": self.priority, "placement": placement},
+            {"name": self.name, "priority": self.priority, "preemptible": self.preemptible, "placement": placement},
             {"allocation": self.allocation, "working_dir": self.workdir, "user": self.user},
             {"entrypoint": None if self.entrypoint is None else [self.entrypoint] if self.entrypoint else []},
             {"env": read_env_files(session, self.env_files or ()) | parse_assignments(self.env or (), "--env")},

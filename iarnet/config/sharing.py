@@ -6,6 +6,7 @@ from pydantic import Field, field_validator
 
 from iarnet.models.base import Value
 from iarnet.models.devices import GPU, MAX_DEVICE_KINDS, MAX_DEVICES, DeviceKind
+from iarnet.models.preemption import DEFAULT_MAX_PEER_PRIORITY, MAX_PRIORITY
 from iarnet.models.quantity import Millis, SizeBytes
 from iarnet.models.resources import GIB, Resources
 from iarnet.models.workload import WorkloadType
@@ -56,6 +57,12 @@ class SharingSettings(Value):
         ge=1,
         le=365 * 86400,
         description="seconds for which a peer's allocation, or its renewal, may hold capacity without an instance",
+    )
+    max_priority: int = Field(
+        default=DEFAULT_MAX_PEER_PRIORITY,
+        ge=-MAX_PRIORITY,
+        le=MAX_PRIORITY,
+        description="highest priority that a peer's work has against this node's own and that of other peers",
     )
     abandon_after_s: float = Field(
         default=86400.0,

@@ -23,6 +23,8 @@ HASHED_FIELDS: Mapping[str, tuple[str, ...]] = {
         "workload",
         "task_files",
         "allocation",
+        "priority",
+        "preemptible",
         "vm",
         "device_needs",
     ),

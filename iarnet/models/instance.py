@@ -10,6 +10,7 @@ from iarnet.models.container import ContainerFile, ContainerOptions, HostName
 from iarnet.models.devices import MAX_PROBLEM_LENGTH, DeviceGrants, DeviceNeeds
 from iarnet.models.hashing import compute_hash
 from iarnet.models.listen_address import HostIp
+from iarnet.models.preemption import Preemption, Priority
 from iarnet.models.resources import Resources
 from iarnet.models.virtual_machine import VmOptions
 from iarnet.models.volume import build_volume_key, parse_image_volume_key
@@ -39,6 +40,7 @@ class InstanceSpec(Value):
     from which of the borrower's allocations a task takes its resources. A peer refuses to create an instance for
     which it quotes more than `max_price`. `devices` are those that the ledger has granted; the owner of a peer's
     provider replaces them with its own choice for `device_needs`.
+    `priority` and `preemptible` are those of a task, for the ledger of a peer.
     """
 
     name: str = Field(pattern=r"^[a-z0-9][a-z0-9-]{0,120}$")
@@ -75,6 +77,8 @@ class InstanceSpec(Value):
     allocation: str | None = Field(default=None, pattern=r"^[a-z0-9][a-z0-9-]{0,120}$")
     vm: VmOptions = VmOptions()
     max_price: float | None = Field(default=None, ge=0)
+    priority: Priority = 0
+    preemptible: bool = True
 
     @property
     def spec_hash(self) -> str:
@@ -115,6 +119,7 @@ class Instance(Value):
     `is_restarting` means that it does not run now, but that its platform will start it without being asked.
     `exceeded_disk_limit` means that its platform has ended it for that reason, whatever its exit code.
     `devices` are those that it has, and `device_problem`, which only `inspect` reports, says that one has failed.
+    `preemption` says for which work the owner of a peer's provider stops it.
     `notes` are for the user, and only the result of deploying the instance has any.
     """
 
@@ -140,6 +145,7 @@ class Instance(Value):
     oom_killed: bool = False
     exceeded_disk_limit: bool = False
     is_restarting: bool = False
+    preemption: Preemption | None = None
     started_at: Timestamp | None = None
     finished_at: Timestamp | None = None
     message: str = ""

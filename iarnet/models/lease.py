@@ -5,6 +5,7 @@ from typing import Literal
 
 from iarnet.models.base import Timestamp, Value
 from iarnet.models.devices import DeviceGrant, DeviceNeeds
+from iarnet.models.preemption import Preemption
 from iarnet.models.resources import Resources
 
 HostPort = tuple[int, str]
@@ -19,6 +20,9 @@ class Lease(Value):
 
     A lease with a `parent`, the ID of an allocation's lease, takes its resources and devices from that one. It counts
     against the provider only once the parent has ended.
+
+    The last four fields matter only for the tasks of borrowers. `priority` is as requested, before the owner's limit.
+    `granted_at` is when the lease was first written, and `preemption` is set once its instance has to stop.
     """
 
     id: str
@@ -33,6 +37,10 @@ class Lease(Value):
     epoch: int = 0
     expires_at: Timestamp | None = None
     parent: str | None = None
+    priority: int = 0
+    preemptible: bool = True
+    granted_at: Timestamp | None = None
+    preemption: Preemption | None = None
 
 
 def select_counted(leases: Iterable[Lease]) -> list[Lease]:

@@ -8,6 +8,7 @@ from typing import Literal
 from pydantic import Field
 
 from iarnet.models.base import AppName, Timestamp, Value
+from iarnet.models.preemption import DEFAULT_MAX_PEER_PRIORITY
 from iarnet.models.resources import Resources
 from iarnet.models.task_files import FileLimits
 from iarnet.models.workload import WorkloadType
@@ -52,9 +53,15 @@ class SharingPolicy:
     host_ports: range
     network_pool: str
     max_allocation_s: float = 3600.0
+    max_priority: int = DEFAULT_MAX_PEER_PRIORITY
     builds: bool = False
     workloads: tuple[WorkloadType, ...] = ("container",)
     files: FileLimits = FileLimits()  # noqa: RUF009 - immutable
+
+    def outranks(self, priority: int, other: int, *, is_same_borrower: bool) -> bool:
+        """Return whether one priority of a borrower is higher than another. The limit applies between borrowers."""
+        return priority > other if is_same_borrower else min(priority, self.max_priority) > other
+
     devices: Mapping[str, int] = field(default_factory=dict)
 
 

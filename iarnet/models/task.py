@@ -12,6 +12,7 @@ from iarnet.models.component import EnvName, PlacementConstraints
 from iarnet.models.container import DEFAULT_STOP_GRACE_PERIOD_S, ContainerPath
 from iarnet.models.devices import DeviceGrant, DeviceNeeds, is_grantable_amount
 from iarnet.models.instance import PortBinding
+from iarnet.models.preemption import Preemption, Priority
 from iarnet.models.resources import MIB, Resources
 from iarnet.models.task_files import INPUT_DIR_VARIABLE, OUTPUT_DIR_VARIABLE, ResolvedInput, TaskInput
 from iarnet.models.virtual_machine import ForwardedPort, VmOptions
@@ -21,6 +22,8 @@ MAX_SUBMISSION_SIZE = 1000
 """The most tasks in one submission, counting each element of an array."""
 MAX_TIMEOUT_S = 365 * 86400
 MAX_LOG_PAGE_LINES = 10_000
+PREEMPTED_CODE = "Preempted"
+GANG_FAILED_CODE = "GangMemberFailed"
 
 TaskId = Annotated[str, StringConstraints(pattern=r"^[a-z0-9]{1,32}$"), Field(examples=["3f9a1c07be52"])]
 IdempotencyKey = Annotated[str, StringConstraints(pattern=r"^[!-~]{1,200}$")]
@@ -74,9 +77,11 @@ class TaskSpec(Value):
         allocation: The ID of an allocation in whose capacity it runs, instead of waiting in the queue.
         timeout_s: Limit on the run time of each attempt. Zero means none, and null selects `tasks.timeout`.
         retries: How often a failed attempt is repeated.
-        priority: Higher priorities start first.
+        priority: Higher priorities start first, and preempt lower ones if they do not fit otherwise.
+        preemptible: Whether it may be stopped for a higher priority. The owner of a peer's provider always may.
         cleanup: Remove the instance when the task ends, rather than with the task. Null selects `tasks.cleanup`.
         count: Makes an array of this many tasks, each with its own `IARNET_TASK_INDEX`.
+        gang: The elements of the array start together or not at all, and fail and are retried together.
         depends_on: Tasks that must succeed first: names in the same submission, or IDs.
         inputs: What the task finds in the directory `IARNET_INPUT_DIR`.
         outputs: Keep the files that the task leaves in the directory `IARNET_OUTPUT_DIR`.
@@ -100,9 +105,11 @@ class TaskSpec(Value):
     timeout_s: Annotated[float, Field(ge=0, le=MAX_TIMEOUT_S), STRICT_NUMBER] | None = None
     stop_grace_period_s: Annotated[float, Field(ge=0, le=120), STRICT_NUMBER] = DEFAULT_STOP_GRACE_PERIOD_S
     retries: Annotated[int, Field(ge=0, le=20), STRICT_NUMBER] = 0
-    priority: Annotated[int, Field(ge=-1000, le=1000), STRICT_NUMBER] = 0
+    priority: Priority = 0
+    preemptible: StrictBoolean = True
     cleanup: StrictBoolean | None = None
     count: Annotated[int, Field(ge=1, le=MAX_SUBMISSION_SIZE), STRICT_NUMBER] = 1
+    gang: StrictBoolean = False
     depends_on: tuple[ComponentName, ...] = Field(default=(), max_length=64)
     inputs: tuple[TaskInput, ...] = Field(default=(), max_length=64)
     outputs: StrictBoolean = False
@@ -127,6 +134,12 @@ class TaskSpec(Value):
             raise ValueError("a GPU model or GPU memory is required, but no GPU is requested")
         if self.type == "vm" and not self.command and (self.env or self.secrets):
             raise ValueError("env and secrets are passed to the command, and this virtual machine has none")
+        if self.gang and self.count < 2:
+            raise ValueError("a gang needs a count of at least 2")
+        if self.allocation and (self.gang or not self.preemptible):
+            raise ValueError(
+                "gang and preemptible do not apply in an allocation, which is placed and preempted whole"
+            )
         fixed = [port.host_port for port in self.ports if port.host_port]
         if len(set(fixed)) < len(fixed) or (fixed and self.count > 1):
             raise ValueError("a host port can be published only once; omit host_port to have one allocated")
@@ -192,6 +205,8 @@ class TaskAttempt(Value):
     instance stays until the task is removed. `deployed_at` is stored before the instance is requested, so an attempt
     without it has not run. `ports` are published on the provider's host while the attempt runs.
     `devices` are those that it was granted. `instance_id` is the provider's own ID, once the instance has started.
+    `preemption` and `failed_member`, the ID of another member of its gang,
+    say why it has to stop early. `gang_providers` has the provider of each member, by rank.
     """
 
     number: int
@@ -210,6 +225,14 @@ class TaskAttempt(Value):
     is_retained: bool = False
     ports: tuple[PortBinding, ...] = ()
     devices: tuple[DeviceGrant, ...] = ()
+    preemption: Preemption | None = None
+    failed_member: str | None = None
+    gang_providers: tuple[str, ...] = ()
+
+    @property
+    def was_preempted(self) -> bool:
+        """Whether a preemption ended it. One that was chosen as a victim may still end by itself."""
+        return self.error is not None and self.error.code == PREEMPTED_CODE
 
 
 class Task(Value):
@@ -224,6 +247,7 @@ class Task(Value):
         inputs: The stored files that `spec.inputs` stands for.
         index: Its position in an array, from 0.
         array_id: The ID of the first element of its array; empty if it is not part of one.
+        gang: The IDs of all members of its gang, by rank; empty if it has none.
         fingerprint: A hash of the submission, which detects a reused idempotency key.
         message: Why it waits, or what currently hinders it.
         error: Why it did not succeed.
@@ -239,6 +263,7 @@ class Task(Value):
     inputs: tuple[ResolvedInput, ...] = ()
     index: int = 0
     array_id: str = ""
+    gang: tuple[str, ...] = ()
     fingerprint: str = ""
     actor: str
     state: TaskState
@@ -271,6 +296,13 @@ class Task(Value):
     def is_finished(self) -> bool:
         """Whether its state is final."""
         return self.state not in (*WAITING_STATES, *ACTIVE_STATES)
+
+    @property
+    def is_ending(self) -> bool:
+        """Whether it holds capacity, and is about to free it."""
+        if not (attempt := self.active_attempt):
+            return False
+        return bool(self.is_stop_requested or attempt.outcome or attempt.preemption or attempt.failed_member)
 
     @property
     def active_attempt(self) -> TaskAttempt | None:

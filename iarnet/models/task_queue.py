@@ -3,25 +3,41 @@
 from typing import NamedTuple
 
 from iarnet.models.base import Value
-from iarnet.models.devices import NO_DEVICE_NEEDS, DeviceNeeds
+from iarnet.models.devices import NO_DEVICE_NEEDS, DeviceGrant, DeviceNeeds
 from iarnet.models.lease import Lease
+from iarnet.models.preemption import MAX_PRIORITY
 from iarnet.models.provider import ProviderState
 from iarnet.models.resources import Resources
 from iarnet.models.scheduling import PlacementContext
-from iarnet.models.task import Task
+from iarnet.models.task import Task, TaskSpec
 
 
 class ProviderRefusal(NamedTuple):
-    """A provider currently takes no task that needs at least `resources` and, if they are set, these `devices`."""
+    """A provider currently takes no task that needs at least `resources` and, if they are set, these `devices`.
+
+    It may take a higher `priority`, and fewer than `instances` members of a gang.
+    """
 
     provider_id: str
     reason: str
     resources: Resources = Resources()
     devices: DeviceNeeds = NO_DEVICE_NEEDS
+    priority: int = MAX_PRIORITY
+    instances: int = 1
 
-    def covers(self, resources: Resources, devices: DeviceNeeds) -> bool:
-        """Return whether a task with these needs would be refused too."""
-        return self.resources.minus(resources) == Resources() and self.devices in (NO_DEVICE_NEEDS, devices)
+    def covers(self, spec: TaskSpec, instances: int = 1) -> bool:
+        """Return whether this many instances of a task would be refused too."""
+        is_as_large = self.resources.minus(spec.resources.to_resources()) == Resources()
+        has_devices = self.devices in (NO_DEVICE_NEEDS, spec.devices)
+        return is_as_large and has_devices and spec.priority <= self.priority and instances >= self.instances
+
+
+class TaskAssignment(NamedTuple):
+    """A task and its provider. `devices` are those that the owner of a peer's provider has granted."""
+
+    task_id: str
+    provider: ProviderState
+    devices: tuple[DeviceGrant, ...] = ()
 
 
 class QueueSnapshot(Value):
@@ -33,7 +49,9 @@ class QueueSnapshot(Value):
         providers: The providers that this node can assign tasks to, with their reservations.
         max_concurrent: The most tasks that may be active.
         refusals: What providers have refused, and have not had room for since.
-        borrowed: The ledger's entries for the tasks of other nodes that have not exited.
+        borrowed: The ledger's entries for the tasks of other nodes that have not exited, each with the priority that
+            this node allows it.
+        nominations: The peer's provider whose owner is preempting for a queued task, by task ID.
         deferred: The reason for each queued task that must wait for its turn in a group, by task ID.
         context: The node's policy, and what else the choice of a provider depends on.
     """
@@ -44,5 +62,6 @@ class QueueSnapshot(Value):
     max_concurrent: int
     refusals: tuple[ProviderRefusal, ...] = ()
     borrowed: tuple[Lease, ...] = ()
+    nominations: dict[str, str] = {}
     deferred: dict[str, str] = {}
     context: PlacementContext = PlacementContext()

@@ -32,6 +32,11 @@ class Ranking:
         return [score.provider_id for score in self.scores]
 
     @property
+    def suitable(self) -> list[str]:
+        """The IDs of the eligible providers, and then of those that only lack capacity."""
+        return [*self.eligible, *(each.provider_id for each in self.rejections if each.filter in CAPACITY_FILTERS)]
+
+    @property
     def closest_rejections(self) -> tuple[ProviderRejection, ...]:
         """The rejections to show: those of the providers that passed the most filters."""
         closest = sorted(self.rejections, key=lambda r: -_FILTER_POSITIONS.get(r.filter, len(_FILTER_POSITIONS)))

@@ -1,6 +1,7 @@
 """The discipline of the task queue: which tasks start now, where, and why the others wait (decision 0140)."""
 
-from collections.abc import Mapping, Sequence
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple
 
 from iarnet.errors import InsufficientCapacity
@@ -18,6 +19,7 @@ from iarnet.placement.capacity import allocatable_resources, group_by_ledger
 from iarnet.placement.devices import describe_device_shortage, mark_used, release_devices
 from iarnet.placement.filters import find_provider_rejection
 from iarnet.placement.placer import Booking, Placer
+from iarnet.placement.preemption import PreemptionPlanner
 from iarnet.placement.provider_ranks import Ranking, rank_providers
 
 _EXPLAINED_PROVIDERS = 3
@@ -25,12 +27,20 @@ _BEHIND_OTHERS = "Waiting for capacity, behind tasks that have a higher priority
 
 
 class QueueDecision(NamedTuple):
-    """A task starts on `provider_id`, or waits for the `reason` and keeps later tasks off the `awaited` providers."""
+    """A task starts on `provider_id`, or waits for the `reason`.
+
+    Attributes:
+        awaited: The providers that borrowers must leave to it.
+        victims: The leases to preempt for it. For a gang, the first member's decision has them all.
+        owners: The peers' providers whose owners are to be asked to preempt for it, in this order.
+    """
 
     task_id: str
     provider_id: str = ""
     reason: str = ""
     awaited: frozenset[str] = frozenset()
+    victims: tuple[Lease, ...] = ()
+    owners: tuple[str, ...] = ()
 
 
 def order_queue(tasks: Sequence[Task]) -> list[Task]:
@@ -58,49 +68,159 @@ def build_task_demand(spec: TaskSpec, array: str = "", claim: ClaimState | None 
 
 
 def plan_dispatch(snapshot: QueueSnapshot) -> list[QueueDecision]:
-    """Decide for each queued task.
+    """Decide for each queued task, in the order of the queue. The members of a gang are decided together.
 
-    A task that waits keeps later ones off the providers where it will fit once the running tasks have ended, so small
-    tasks cannot starve a large one. They may still start anywhere else. The providers of one machine count as one.
+    A task that fits nowhere preempts lower priorities if it then fits. Otherwise it keeps later tasks off the
+    providers where it will fit once the running tasks have ended, so small tasks cannot starve a large one. They may
+    still start anywhere else. The providers of one machine count as one.
     """
-    max_concurrent, refusals = snapshot.max_concurrent, snapshot.refusals
-    usable = [state for state in snapshot.providers if not state.info.adopted_origin_id]
-    placer, bookings = Placer(map(assume_peer_limit, usable), snapshot.context), dict[str, Booking]()
-    # A peer counts with its last reported share here: this node cannot drain what others hold.
-    pools = group_by_ledger(usable)
-    drained = {s.info.id: _without_tasks(s, pools[s.info.id], snapshot) for s in usable}
-    slots, held = max_concurrent - sum(task.needs_slot for task in snapshot.active), set[str]()
-    reasons: dict[str, str] = {}
-    decisions: list[QueueDecision] = []
+    planner, units = _QueuePlanner(snapshot), defaultdict[str, list[Task]](list)
     for task in order_queue(snapshot.queued):
-        if task.id in snapshot.deferred:
-            decisions.append(QueueDecision(task.id, reason=snapshot.deferred[task.id]))
-            continue
-        if task.needs_slot and slots <= 0:
-            reason = f"Waiting for a slot: tasks.max_concurrent is {max_concurrent}, and all slots are in use."
-            decisions.append(QueueDecision(task.id, reason=reason))
-            continue
+        units[task.gang[0] if task.gang else task.id].append(task)
+    decisions = [decision for members in units.values() for decision in planner.decide(members)]
+    chosen = planner.finish()
+    return [each._replace(provider_id=chosen.get(each.task_id, "")) for each in decisions]
+
+
+class _QueuePlanner:
+    """What one pass has handed out so far. `members` is always a single task or a gang."""
+
+    def __init__(self, snapshot: QueueSnapshot) -> None:
+        usable = [state for state in snapshot.providers if not state.info.adopted_origin_id]
+        self._snapshot = snapshot
+        self._placer = Placer(map(assume_peer_limit, usable), snapshot.context)
+        self._preemptions = PreemptionPlanner(snapshot, self._placer)
+        self._pools = group_by_ledger(usable)
+        self._peers = {state.info.id for state in usable if state.info.node_id}
+        # A peer counts with its last reported share here: this node cannot drain what others hold.
+        self._drained = {s.info.id: _without_tasks(s, self._pools[s.info.id], snapshot) for s in usable}
+        self._slots = snapshot.max_concurrent - sum(task.needs_slot for task in snapshot.active)
+        self._bookings: dict[str, Booking] = {}
+        self._reasons: dict[tuple[str, int], str] = {}
+        # Later tasks start on neither of these, but may preempt where an earlier one has been promised room.
+        self._held: set[str] = set()
+        self._promised: set[str] = set()
+        self._open_to_borrowers: set[str] = set()
+
+    def decide(self, members: Sequence[Task]) -> list[QueueDecision]:
+        """Return a decision for each member. `finish` has the providers of those that start."""
+        first = self._decide_unit(members)
+        return [first, *(QueueDecision(task.id, reason=first.reason) for task in members[1:])]
+
+    def finish(self) -> dict[str, str]:
+        """Return the provider of each task that starts, by task ID."""
+        if not self._promised:  # a task could move into the room that victims leave
+            self._placer.improve()
+        return {id: booking.provider_id for id, booking in self._bookings.items()}
+
+    def _decide_unit(self, members: Sequence[Task]) -> QueueDecision:
+        task = members[0]
+        if reason := self._snapshot.deferred.get(task.id) or self._find_queue_obstacle(members):
+            return QueueDecision(task.id, reason=reason)
         demand = build_task_demand(task.spec, build_array_name(task), task.claim)
-        # Free capacity only shrinks during a pass, so a demand that did not fit needs no second look.
-        if reason := reasons.get(key := demand.model_dump_json(), ""):
-            decisions.append(QueueDecision(task.id, reason=reason))
-            continue
-        refused = {r.provider_id: r.reason for r in refusals if r.covers(demand.resources, demand.devices)}
-        if booking := placer.place(demand, frozenset((*held, *refused)), name=task.id):
-            slots -= task.needs_slot
+        # Free capacity and priorities only shrink during a pass, so a demand that did not fit needs no second look.
+        key = (demand.model_dump_json(), len(members))
+        if key in self._reasons and task.id not in self._snapshot.nominations:
+            return QueueDecision(task.id, reason=self._reasons[key])
+        decision = self._start(members, demand) or self._preempt(members, demand)
+        if decision is None:
+            return self._wait(members, demand, key)
+        self._slots -= task.needs_slot * len(members)
+        return decision
+
+    def _find_queue_obstacle(self, members: Sequence[Task]) -> str:
+        limit, size = self._snapshot.max_concurrent, len(members)
+        if size < len(members[0].gang):
+            return "Waiting for the other members of its gang to stop."
+        if not members[0].needs_slot or size <= self._slots:
+            return ""
+        if size == 1:
+            return f"Waiting for a slot: tasks.max_concurrent is {limit}, and all slots are in use."
+        if size <= limit:  # later tasks must not take the slots that become free
+            self._slots = 0
+        return f"Waiting for {size} slots for its gang: tasks.max_concurrent is {limit}, and too few are free."
+
+    def _start(self, members: Sequence[Task], demand: PlacementDemand) -> QueueDecision | None:
+        """Book a provider for every member, or for none."""
+        # While a peer is asked, another task could take what the victims free.
+        closed = self._held | self._promised | (self._peers if self._preemptions.has_victims(members[0]) else set())
+        bookings, counts = dict[str, Booking](), Counter[str]()
+        for task in members:
+            excluded = frozenset((*closed, *self._list_refusals(task, counts)))
+            if not (booking := self._placer.place(demand, excluded, name=task.id)):
+                for each in bookings.values():
+                    self._placer.release(each)
+                return None
+            if task.gang:  # a move could exceed what an owner has room for
+                booking.excluded = None
             bookings[task.id] = booking
-            decisions.append(QueueDecision(task.id))
-            continue
-        fitting = (id for id, state in drained.items() if not find_provider_rejection([demand], state))
-        future = {sibling for id in fitting if not placer.is_avoided(demand, id) for sibling in pools[id]}
-        reason = _BEHIND_OTHERS if future and future <= held else _explain_wait(placer.rank(demand), refused)
-        reasons[key] = _BEHIND_OTHERS if future else reason
-        held |= future
-        decisions.append(QueueDecision(task.id, reason=reason, awaited=frozenset(future)))
-    placer.improve()
-    return [
-        d._replace(provider_id=bookings[d.task_id].provider_id) if d.task_id in bookings else d for d in decisions
-    ]
+            counts[booking.provider_id] += 1
+        self._bookings |= bookings
+        return QueueDecision(members[0].id)
+
+    def _preempt(self, members: Sequence[Task], demand: PlacementDemand) -> QueueDecision | None:
+        """Make room on this node's providers, unless an owner is already making room."""
+        task = members[0]
+        if (peer := self._snapshot.nominations.get(task.id, "")) in self._peers - self._held:
+            self._promised.add(peer)
+            return QueueDecision(task.id, reason=_describe_preemption([peer]), owners=(peer,))
+        if not (plan := self._preemptions.plan(members, demand, {*self._held, *self._list_refusals(task)})):
+            return None
+        awaited = self._add_siblings(plan.provider_ids)
+        self._promised |= awaited
+        reason = _describe_preemption(plan.provider_ids)
+        return QueueDecision(task.id, reason=reason, awaited=awaited, victims=plan.victims)
+
+    def _wait(self, members: Sequence[Task], demand: PlacementDemand, key: tuple[str, int]) -> QueueDecision:
+        task, ranking, closed = members[0], self._placer.rank(demand), self._held | self._promised
+        future = self._find_future_providers(demand, len(members))
+        if future and future <= closed:
+            reason = _BEHIND_OTHERS
+        elif task.gang:
+            reason = self._explain_gang_wait(members, demand)
+        else:
+            reason = _explain_wait(ranking, self._list_refusals(task))
+        self._reasons[key] = _BEHIND_OTHERS if future else reason
+        self._held |= future
+        # An owner cannot know that the rest of a gang will fit elsewhere.
+        owners = () if task.gang else tuple(id for id in ranking.suitable if id in self._peers and id not in closed)
+        return QueueDecision(task.id, reason=reason, awaited=future - self._open_to_borrowers, owners=owners)
+
+    def _find_future_providers(self, demand: PlacementDemand, size: int) -> frozenset[str]:
+        """Return the providers that a task or a gang can use once the running tasks have ended."""
+        fitting = [
+            state
+            for id, state in self._drained.items()
+            if not (find_provider_rejection([demand], state) or self._placer.is_avoided(demand, id))
+        ]
+        future = self._add_siblings(state.info.id for state in fitting)
+        if size > 1 and _count_placeable(demand, [s for s in fitting if not s.info.node_id], size) < size:
+            if _count_placeable(demand, fitting, size) < size:
+                return frozenset()
+            # Otherwise two nodes could refuse each other's gangs forever (decision 0160).
+            self._open_to_borrowers |= future
+        return future
+
+    def _explain_gang_wait(self, members: Sequence[Task], demand: PlacementDemand) -> str:
+        """Place as many members as possible, and say what hinders the next one."""
+        bookings, counts, closed = list[Booking](), Counter[str](), self._held | self._promised
+        for task in members:
+            if booking := self._placer.place(demand, frozenset((*closed, *self._list_refusals(task, counts)))):
+                bookings.append(booking)
+                counts[booking.provider_id] += 1
+        obstacle = _explain_wait(self._placer.rank(demand), self._list_refusals(members[0], counts))
+        for each in bookings:
+            self._placer.release(each)
+        return f"{obstacle} Its gang starts as a whole, and {len(bookings)} of {len(members)} members fit."
+
+    def _list_refusals(self, task: Task, placed: Mapping[str, int] | None = None) -> dict[str, str]:
+        """Return the reasons of the providers that refuse a task beside the `placed` members of its gang."""
+        counts = placed or {}
+        covering = (r for r in self._snapshot.refusals if r.covers(task.spec, counts.get(r.provider_id, 0) + 1))
+        return {refusal.provider_id: refusal.reason for refusal in covering}
+
+    def _add_siblings(self, provider_ids: Iterable[str]) -> frozenset[str]:
+        return frozenset(sibling for id in provider_ids for sibling in self._pools[id])
 
 
 def assume_peer_limit(state: ProviderState) -> ProviderState:
@@ -122,6 +242,13 @@ def require_possible_fit(
     demand = build_task_demand(spec, claim=claim)
     idle = [_make_idle(assume_peer_limit(state)) for state in providers if not state.info.adopted_origin_id]
     ranking = rank_providers([demand], idle)
+    if ranking.scores and spec.gang and (count := _count_placeable(demand, idle, spec.count)) < spec.count:
+        raise InsufficientCapacity(
+            f"The gang can never fit. Even when they are idle, the providers have room for {count} of its "
+            f"{spec.count} members.",
+            where="count",
+            hint="Use fewer or smaller members, or add a provider.",
+        )
     if ranking.scores:
         return
     subject = f"{kind.capitalize()} {spec.name}" if spec.name else f"The {kind}"
@@ -141,12 +268,18 @@ def require_possible_fit(
     )
 
 
+def _count_placeable(demand: PlacementDemand, states: Sequence[ProviderState], limit: int) -> int:
+    placer = Placer(states)
+    return sum(placer.place(demand) is not None for _ in range(limit))
+
+
 def _without_tasks(state: ProviderState, pool: Sequence[str], snapshot: QueueSnapshot) -> ProviderState:
-    counted = (task for task in snapshot.active if not task.spec.allocation)
+    """Return a provider's state once the running tasks have ended. Claims and allocations stay, like applications."""
+    counted = [task for task in snapshot.active if not task.spec.allocation and (task.needs_slot or task.is_ending)]
     own = [task.spec.resources.to_resources() for task in counted if task.attempts[-1].provider_id in pool]
     held = sum((*own, *(each.resources for each in snapshot.borrowed if each.provider_id in pool)), Resources())
     if state.granted:
-        attempts = (task.attempts[-1] for task in snapshot.active if not task.spec.allocation)
+        attempts = (task.attempts[-1] for task in counted)
         holders: tuple[TaskAttempt | Lease, ...] = (*attempts, *snapshot.borrowed)
         state = release_devices(
             state, (g for each in holders if each.provider_id == state.info.id for g in each.devices)
@@ -194,6 +327,10 @@ def _describe_room(needed: Resources, state: ProviderState) -> str:
         for kind, _, total in _list_shortages(needed, state)
     )
     return " and ".join(amounts) or "what one of its machines has"
+
+
+def _describe_preemption(provider_ids: Iterable[str]) -> str:
+    return f"Waiting for capacity: preempted work is stopping on {', '.join(sorted(set(provider_ids)))}."
 
 
 def _explain_wait(ranking: Ranking, refusals: Mapping[str, str]) -> str:

@@ -57,7 +57,7 @@ def end_claim_attempt(task: Task, now: datetime) -> Task:
         return task.model_copy(update=finished | {"state": "stopped", "error": STOPPED})
     was_stable = last.started_at is not None and now - last.started_at >= timedelta(seconds=STABLE_RUN_S)
     crashes = (0 if was_stable else get_claim_state(task).crashes) + _has_crashed(last)
-    if last.outcome == "failed" and last.number == 1 and not last.started_at:
+    if last.outcome == "failed" and last.number == 1 and not (last.started_at or last.was_preempted):
         return task.model_copy(update=finished | {"state": "failed", "error": last.error})
     if crashes >= MAX_CRASHES:
         failed = {"state": "failed", "error": _describe_crash_loop(task), "exit_code": last.exit_code}
@@ -150,7 +150,7 @@ def describe_claim(task: Task, providers: Sequence[ProviderState]) -> Claim:
 def _has_crashed(attempt: TaskAttempt) -> bool:
     """Return whether the container ended or vanished by itself, rather than being moved or preempted."""
     code = attempt.error.code if attempt.error else ""
-    if code == "DeviceLost" and attempt.started_at:
+    if attempt.was_preempted or (code == "DeviceLost" and attempt.started_at):
         return False
     return attempt.outcome in ("succeeded", "failed") or code == "InstanceLost"
 

@@ -41,6 +41,7 @@ def expand_submission(specs: Sequence[TaskSpec], key: str, actor: str, now: date
                 dependencies=dependencies,
                 inputs=inputs,
                 index=index,
+                gang=tuple(elements) if spec.gang else (),
                 fingerprint=fingerprint,
                 actor=actor,
                 array_id=elements[0] if spec.count > 1 else "",

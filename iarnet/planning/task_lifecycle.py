@@ -9,8 +9,17 @@ from iarnet.models.container import ContainerOptions
 from iarnet.models.devices import DeviceGrant
 from iarnet.models.instance import Instance, InstanceSpec, PortBinding
 from iarnet.models.lease import Lease
+from iarnet.models.preemption import Preemption
 from iarnet.models.quantity import format_size
-from iarnet.models.task import Task, TaskAttempt, TaskError, TaskOutcome, TaskOutputs
+from iarnet.models.task import (
+    GANG_FAILED_CODE,
+    PREEMPTED_CODE,
+    Task,
+    TaskAttempt,
+    TaskError,
+    TaskOutcome,
+    TaskOutputs,
+)
 from iarnet.models.workload import TASK_APP, TASK_EPOCH
 
 STOPPED = TaskError(code="Cancelled", message="The task was stopped.")
@@ -32,8 +41,30 @@ def begin_attempt(task: Task, provider_id: str, now: datetime) -> Task:
 
 
 def mark_deployed(task: Task, now: datetime) -> Task:
-    """Return the task just before its instance is requested. From then on, it may have run."""
-    return task.update_attempt(deployed_at=task.attempts[-1].deployed_at or now)
+    """Return the task just before its instance is requested. From then on, it may have run.
+
+    A task that has to stop is unchanged.
+    """
+    return task if find_interruption(task) else task.update_attempt(deployed_at=task.attempts[-1].deployed_at or now)
+
+
+def mark_preempted(task: Task, preemption: Preemption) -> Task:
+    """Return an active task after it was chosen as a victim. One that is ending anyway is unchanged."""
+    return task if task.is_ending or not task.active_attempt else task.update_attempt(preemption=preemption)
+
+
+def find_interruption(task: Task) -> tuple[TaskOutcome, TaskError] | None:
+    """Return the outcome of an attempt that has to stop early: on request, for a higher priority or with its gang."""
+    attempt = task.attempts[-1]
+    if task.is_stop_requested:
+        return "stopped", STOPPED
+    if attempt.preemption:
+        hint = "Set retries to have it run again, raise its priority, or make it non-preemptible."
+        return "failed", TaskError(code=PREEMPTED_CODE, message=attempt.preemption.describe(), hint=hint)
+    if member := attempt.failed_member:
+        message, hint = f"Task {member}, a member of its gang, did not succeed.", f"See `iarnet tasks show {member}`."
+        return "stopped", TaskError(code=GANG_FAILED_CODE, message=message, where=member, hint=hint)
+    return None
 
 
 def mark_running(
@@ -57,6 +88,8 @@ def decide_attempt(task: Task, outcome: TaskOutcome, error: TaskError | None = N
 def record_exit(task: Task, instance: Instance) -> Task:
     """Return the task after its instance has exited."""
     task = task.update_attempt(exit_code=instance.exit_code)
+    if instance.preemption and (verdict := find_interruption(task := mark_preempted(task, instance.preemption))):
+        return decide_attempt(task, *verdict)
     if instance.exceeded_disk_limit:
         message = f"The task exceeded its disk limit of {format_size(task.spec.resources.storage_bytes)}."
         where, hint = "resources.storage_bytes", "Request more disk space."
@@ -109,7 +142,10 @@ def describe_lost_outputs(cause: TaskError) -> TaskOutputs:
 
 def will_retry(task: Task) -> bool:
     """Return whether another attempt follows the decided one."""
-    failed = task.attempts[-1].outcome not in ("succeeded", "stopped")
+    attempt = task.attempts[-1]
+    failed = attempt.outcome not in ("succeeded", "stopped") or (
+        attempt.outcome == "stopped" and bool(attempt.failed_member)
+    )
     return failed and not task.is_stop_requested and len(task.attempts) <= task.spec.retries
 
 
@@ -176,6 +212,7 @@ def build_task_instance(task: Task, owner: str, network_size: int) -> InstanceSp
         "IARNET_TASK_ATTEMPT": str(attempt.number),
         "IARNET_TASK_INDEX": str(task.index),
         "IARNET_TASK_COUNT": str(spec.count),
+        **_build_gang_variables(task),
     } | spec.env
     return InstanceSpec(
         name=attempt.instance,
@@ -204,5 +241,23 @@ def build_task_instance(task: Task, owner: str, network_size: int) -> InstanceSp
         network_size=network_size,
         task_files=spec.uses_files,
         allocation=build_allocation_name(spec.allocation) if spec.allocation else None,
+        aliases=(_build_host_name(task.id),) if task.gang and spec.type == "container" else (),
+        priority=spec.priority,
+        preemptible=spec.preemptible,
         container=ContainerOptions(stop_grace_period_s=spec.stop_grace_period_s),
     )
+
+
+def _build_gang_variables(task: Task) -> dict[str, str]:
+    if not task.gang:
+        return {}
+    return {
+        "IARNET_GANG_RANK": str(task.index),
+        "IARNET_GANG_SIZE": str(len(task.gang)),
+        "IARNET_GANG_PROVIDERS": ",".join(task.attempts[-1].gang_providers),
+        "IARNET_GANG_HOSTS": ",".join(map(_build_host_name, task.gang)),
+    }
+
+
+def _build_host_name(task_id: str) -> str:
+    return f"task-{task_id}"

@@ -77,6 +77,7 @@ FAULT_POINTS = MappingProxyType(
         "start_change.done": "healing change started, activity not completed",
         # Running a task.
         "task.assigned": "attempt and lease stored, workflow not notified",
+        "task.preempted": "victims marked, none of them stopped",
         "task.started": "instance started, task not marked as running",
         "task.staged": "inputs of a task staged, instance not deployed",
         "task.collected": "outputs of a task stored, but not recorded in the task",

@@ -19,6 +19,7 @@ from iarnet.models.devices import Device, DeviceGrant, DeviceNeeds
 from iarnet.models.instance import InstanceSpec
 from iarnet.models.lease import HostPort, Lease, select_counted
 from iarnet.models.peer_workloads import MAX_PEER_TASKS
+from iarnet.models.preemption import Preemption
 from iarnet.models.provider import ProviderState
 from iarnet.models.quantity import format_milli_units, format_size
 from iarnet.models.resources import Resources
@@ -26,6 +27,7 @@ from iarnet.models.sharing import RESERVATION_S, PeerLease, Scope, SharingPolicy
 from iarnet.models.workload import TASK_APP, TASK_EPOCH, is_task_app
 from iarnet.placement.capacity import allocatable_resources, enforced_resources, free_resources
 from iarnet.placement.devices import DeviceAllocator, mark_used, release_devices
+from iarnet.sharing.nominations import Nominations
 from iarnet.store.base import Clock, Store
 
 _MAX_HOST_PORTS = 64
@@ -38,11 +40,13 @@ class PeerAccounting:
     Attributes:
         on_release: Called when a borrower has freed resources.
         changed: Set, and then replaced, when there may be more capacity for borrowers' tasks.
+        nominations: The tasks for which others are being preempted.
     """
 
     def __init__(self, store: Store, policy: SharingPolicy, clock: Clock) -> None:
         self.on_release: Callable[[], None] = lambda: None
         self.changed = asyncio.Event()
+        self.nominations = Nominations(store, policy, clock)
         self._awaited_providers: Collection[str] = ()
         self._store = store
         self._policy = policy
@@ -57,29 +61,46 @@ class PeerAccounting:
             InsufficientCapacity: They exceed a limit.
             SpecMismatch: The instance `exists` and holds other resources. Spec hashes can be made to collide.
         """
-        entry = self._build_entry(
-            lease, spec.name, spec.resources, spec.device_needs, component=spec.component, epoch=spec.epoch
+        entry = self.build_entry(
+            lease,
+            spec.name,
+            spec.resources,
+            spec.device_needs,
+            component=spec.component,
+            epoch=spec.epoch,
+            priority=spec.priority,
+            preemptible=spec.preemptible,
         )
         if spec.allocation:
             entry = entry.model_copy(update={"parent": _entry_id(lease, spec.allocation)})
         return await self._reserve_entry(lease, entry, exists=exists)
 
-    async def reserve_task(
-        self, lease: PeerLease, name: str, resources: Resources, needs: DeviceNeeds
-    ) -> tuple[DeviceGrant, ...]:
-        """Hold resources for 60 s for a task, unless it has been deployed, and return its devices.
+    async def reserve_task(self, lease: PeerLease, entry: Lease) -> tuple[DeviceGrant, ...]:
+        """Hold a task's entry for 60 s, unless the task has been deployed, and return its devices.
 
         Raises:
-            InsufficientCapacity: They exceed a limit.
+            InsufficientCapacity: It exceeds a limit.
         """
-        held = next((each for each in await self.list_entries(lease) if each.instance == name), None)
+        held = await self.find_entry(lease, entry.instance)
+        if held and held.preemption and held.state == "reserved" and not held.resources.memory_bytes:
+            await self.release(lease, [entry.instance])  # it was preempted before the borrower had used it
         # An allocation is never replaced, because its members depend on its size.
-        if held and (held.state == "active" or is_allocation_name(name)):
+        elif held and (held.state == "active" or is_allocation_name(entry.instance)):
             return held.devices
-        return await self._reserve_entry(lease, self._build_entry(lease, name, resources, needs), exists=False)
+        devices = await self._reserve_entry(lease, entry, exists=False)
+        if await self.nominations.remove(lease, entry.instance):
+            self._announce_change()
+        return devices
 
     async def hold_allocation(self, lease: PeerLease, name: str, duration_s: float) -> float:
-        """Let an allocation expire after a duration, or release it with zero. Return the seconds granted, if any."""
+        """Let an allocation expire after a duration, or release it with zero. Return the seconds granted, if any.
+
+        Raises:
+            InsufficientCapacity: It was preempted, and is now released.
+        """
+        if duration_s and (entry := await self.find_entry(lease, name)) and entry.preemption:
+            await self.release(lease, [name])
+            raise _build_preempted_error(entry.preemption, entry.provider_id)
         if not (granted_s := min(duration_s, self._policy.max_allocation_s)):
             await self.release(lease, [name])
             return 0.0
@@ -91,28 +112,36 @@ class PeerAccounting:
         entries = await self.list_entries(lease) if is_task_app(lease.app) else []
         return [entry for entry in entries if is_allocation_name(entry.instance)]
 
-    async def require_task_capacity(
-        self, lease: PeerLease, name: str, resources: Resources, needs: DeviceNeeds
-    ) -> None:
-        """Raise `InsufficientCapacity` if `reserve_task` would. Nothing is written, and the lease need not exist."""
-        entry, held = (
-            self._build_entry(lease, name, resources, needs),
-            await self._list_origin_entries(lease.scope.origin_id),
-        )
-        if any(each.id == entry.id for each in held):
+    async def require_task_capacity(self, lease: PeerLease, entry: Lease, count: int = 1) -> None:
+        """Raise `InsufficientCapacity` if `reserve_task` would for `count` such entries.
+
+        Nothing is written, and the lease need not exist.
+        """
+        held = await self.list_origin_entries(lease.scope.origin_id)
+        if any(each.id == entry.id and not each.preemption for each in held):
             return
-        self._require_peer_limits(lease, entry, held)
-        state = await self._get_state(lease.scope.provider_id)
-        allocator = DeviceAllocator(state.capacity.devices, state.granted)
-        if allocator.allocate(resources.gpu_millis, needs) is None:
-            message = f"{allocator.describe_shortage(resources.gpu_millis, needs)}."
+        others = [each for each in held if each.id != entry.id]
+        others += [entry.model_copy(update={"id": str(number)}) for number in range(1, count)]
+        self.require_peer_limits(lease, entry, others)
+        state = await self.get_state(lease.scope.provider_id)
+        allocator, resources = DeviceAllocator(state.capacity.devices, state.granted), entry.resources
+        if any(allocator.allocate(resources.gpu_millis, entry.device_needs) is None for _ in range(count)):
+            message = f"{allocator.describe_shortage(resources.gpu_millis, entry.device_needs)}."
             raise InsufficientCapacity(message, where=state.info.id, hint="Wait, or request less.")
         for key in enforced_resources(state):
-            if (needed := getattr(resources, key)) > (free := getattr(free_resources(state), key)):
+            if (needed := getattr(resources, key) * count) > (free := getattr(free_resources(state), key)):
                 format_amount = format_milli_units if key.endswith("millis") else format_size
                 message = f"{key.partition('_')[0]} {format_amount(needed)} requested, {format_amount(free)} free."
                 raise InsufficientCapacity(message, where=state.info.id, hint="Wait, or request less.")
-        await self._require_task_turn(lease, held)
+        await self.require_turn(lease, entry.priority)
+        await self._require_task_limit(lease, others)
+
+    async def require_turn(self, lease: PeerLease, priority: int) -> None:
+        """Raise `InsufficientCapacity` if this node's own tasks, or a nominated one, come before a borrower's."""
+        if (provider_id := lease.scope.provider_id) in self._awaited_providers:
+            message = f"Node {self._policy.node} starts its own waiting tasks first."
+            raise InsufficientCapacity(message, where=provider_id, hint="Wait for other tasks to end.")
+        await self.nominations.require_turn(lease, priority)
 
     def set_awaited_providers(self, provider_ids: Collection[str]) -> None:
         """Keep borrowers' new tasks off the providers for which this node's own tasks are waiting."""
@@ -159,10 +188,14 @@ class PeerAccounting:
         """Return the ledger's entries for a lease, one per instance."""
         return await self._store.ledger.list_leases(app=lease.ledger_app)
 
+    async def find_entry(self, lease: PeerLease, name: str) -> Lease | None:
+        """Return the ledger's entry for an instance, or None."""
+        return next((each for each in await self.list_entries(lease) if each.instance == name), None)
+
     async def measure_share(self, scope: Scope) -> Resources:
         """Return the most that the scope's instances may reserve now, including what they hold."""
-        state = await self._get_state(scope.provider_id)
-        held = await self._list_origin_entries(scope.origin_id)
+        state = await self.get_state(scope.provider_id)
+        held = await self.list_origin_entries(scope.origin_id)
         here = sum_resources(each for each in held if each.provider_id == scope.provider_id)
         allowed = self._policy.resources.minus(sum_resources(held).minus(here))
         free = allocatable_resources(state).minus(state.reserved.minus(here))
@@ -172,7 +205,7 @@ class PeerAccounting:
 
     async def list_devices(self, scope: Scope) -> tuple[Device, ...]:
         """Return the provider's devices, with all grants but those of the scope's tasks, which its ledger records."""
-        state = await self._get_state(scope.provider_id)
+        state = await self.get_state(scope.provider_id)
         if state.granted and (lease := await self._store.peer_leases.find(scope.derive_lease_id(TASK_APP))):
             entries = select_counted(await self.list_entries(lease))
             state = release_devices(state, (grant for entry in entries for grant in entry.devices))
@@ -231,7 +264,7 @@ class PeerAccounting:
         leases = await self._store.peer_leases.list(scope.origin_id) if claim else ()
         return claim is None or any(lease.ledger_app == claim[0] for lease in leases)
 
-    def _build_entry(
+    def build_entry(
         self,
         lease: PeerLease,
         name: str,
@@ -240,7 +273,10 @@ class PeerAccounting:
         *,
         component: str = "task",
         epoch: int = TASK_EPOCH,
+        priority: int = 0,
+        preemptible: bool = True,
     ) -> Lease:
+        """Return the reservation for one of a lease's instances. Nothing is written."""
         return Lease(
             id=_entry_id(lease, name),
             provider_id=lease.scope.provider_id,
@@ -252,13 +288,19 @@ class PeerAccounting:
             state="reserved",
             epoch=epoch,
             expires_at=self._clock() + timedelta(seconds=RESERVATION_S),
+            priority=priority,
+            preemptible=preemptible,
+            granted_at=self._clock(),
         )
 
     async def _reserve_entry(self, lease: PeerLease, entry: Lease, *, exists: bool) -> tuple[DeviceGrant, ...]:
         provider_id = lease.scope.provider_id
-        state = await self._get_state(provider_id)
+        state = await self.get_state(provider_id)
         async with self._locks[lease.scope.origin_id]:
-            held = await self._list_origin_entries(lease.scope.origin_id)
+            held = await self.list_origin_entries(lease.scope.origin_id)
+            for each in held:
+                if each.preemption and each.id in (entry.id, entry.parent):
+                    raise _build_preempted_error(each.preemption, provider_id)
             before = next(((x.resources, x.device_needs) for x in held if x.id == entry.id), None)
             is_held = before == (entry.resources, entry.device_needs)
             if exists and before and not is_held:
@@ -269,19 +311,17 @@ class PeerAccounting:
                 # As in the ledger, an entry neither enters nor leaves an allocation.
                 parent = next((each.parent for each in held if each.id == entry.id), entry.parent)
                 entry = entry.model_copy(update={"parent": parent})
-                self._require_peer_limits(lease, entry, others)
+                self.require_peer_limits(lease, entry, others)
                 if is_task_app(lease.app):
-                    await self._require_task_turn(lease, others, is_member=bool(parent))
+                    if not parent:
+                        await self.require_turn(lease, entry.priority)
+                    await self._require_task_limit(lease, others)
             cpu_limited = [provider_id] if "cpu_millis" in enforced_resources(state) else []
             limits = {provider_id: allocatable_resources(state)}
             return (await self._store.ledger.reserve([entry], limits, cpu_limited))[0].devices
 
-    async def _require_task_turn(self, lease: PeerLease, others: list[Lease], *, is_member: bool = False) -> None:
+    async def _require_task_limit(self, lease: PeerLease, others: list[Lease]) -> None:
         node, provider_id, hint = self._policy.node, lease.scope.provider_id, "Wait for other tasks to end."
-        if provider_id in self._awaited_providers and not is_member:
-            raise InsufficientCapacity(
-                f"Node {node} starts its own waiting tasks first.", where=provider_id, hint=hint
-            )
         if len(others) < MAX_PEER_TASKS:
             return
         leases = await self._store.peer_leases.list(lease.scope.origin_id)
@@ -298,18 +338,21 @@ class PeerAccounting:
         self.changed.set()
         self.changed = asyncio.Event()
 
-    async def _get_state(self, provider_id: str) -> ProviderState:
+    async def get_state(self, provider_id: str) -> ProviderState:
+        """Return the state of one of this node's providers. Raises `ProviderUnavailable`."""
         for state in await self._store.providers.list_states():
             if state.info.id == provider_id:
                 return state
         message = f"Node {self._policy.node} has not measured provider {provider_id} yet."
         raise ProviderUnavailable(message, where=provider_id, hint="Try again in a few seconds.")
 
-    async def _list_origin_entries(self, origin_id: str) -> list[Lease]:
+    async def list_origin_entries(self, origin_id: str) -> list[Lease]:
+        """Return the ledger's entries for all leases of one borrower."""
         leases = await self._store.peer_leases.list(origin_id)
         return [entry for lease in leases for entry in await self.list_entries(lease)]
 
-    def _require_peer_limits(self, lease: PeerLease, entry: Lease, others: list[Lease]) -> None:
+    def require_peer_limits(self, lease: PeerLease, entry: Lease, others: list[Lease]) -> None:
+        """Raise `InsufficientCapacity` if an entry and the borrower's `others` exceed a limit per peer."""
         policy, used = self._policy, sum_resources(others)
         if len(others) >= policy.instances:
             raise self._limit_error(
@@ -341,6 +384,10 @@ class PeerAccounting:
 def sum_resources(entries: Iterable[Lease]) -> Resources:
     """Return the total of the ledger's entries."""
     return sum((entry.resources for entry in select_counted(entries)), Resources())
+
+
+def _build_preempted_error(preemption: Preemption, provider_id: str) -> InsufficientCapacity:
+    return InsufficientCapacity(preemption.describe(), where=provider_id, hint="Wait, or raise the priority.")
 
 
 def _entry_id(lease: PeerLease, name: str) -> str:

@@ -15,8 +15,10 @@ from iarnet.errors import Conflict, IarnetError, InsufficientCapacity, NotFound,
 from iarnet.models.access import SYSTEM_ACTOR
 from iarnet.models.app import AppEvent
 from iarnet.models.control import ControlClaim
+from iarnet.models.instance import Instance
 from iarnet.models.lease import Lease
 from iarnet.models.network import Member
+from iarnet.models.preemption import Preemption
 from iarnet.models.resources import Resources
 from iarnet.models.sharing import (
     RESERVATION_S,
@@ -30,6 +32,7 @@ from iarnet.models.workload import TASK_APP, is_task_app
 from iarnet.secrets.base import SecretStore
 from iarnet.sharing.accounting import PeerAccounting, sum_resources
 from iarnet.sharing.partitions import EVICTION_EPOCH, Partition, Partitions
+from iarnet.sharing.preemption import PeerPreemption
 from iarnet.sharing.secrets import lease_secret_prefix
 from iarnet.sharing.tasks import free_exited_task
 from iarnet.store.base import Clock, Store
@@ -67,6 +70,7 @@ class LeaseService:
         self.policy = policy
         self.partitions = partitions
         self.accounting = PeerAccounting(store, policy, clock)
+        self.preemption = PeerPreemption(store, self.accounting, partitions, policy, clock)
         self.cleanup_hooks: list[LeaseHook] = []
         self._store = store
         self._secrets = secrets
@@ -131,6 +135,14 @@ class LeaseService:
         """Release the CPU, memory and GPUs of a borrower's task if it has exited."""
         if lease := await self._store.peer_leases.find(scope.derive_lease_id(TASK_APP)):
             await free_exited_task(self.accounting, self.partitions.get(scope), lease, name)
+
+    async def find_preemption(self, scope: Scope, instance: Instance) -> Preemption | None:
+        """Return the preemption for which an exited task was stopped; None if it had ended before."""
+        lease = await self._store.peer_leases.find(scope.derive_lease_id(TASK_APP))
+        entry = await self.accounting.find_entry(lease, instance.name) if lease else None
+        if not (entry and entry.preemption):
+            return None
+        return None if instance.finished_at and instance.finished_at < entry.preemption.time else entry.preemption
 
     async def activate(self, lease_id: str, epoch: int) -> None:
         """Record that an instance of a lease exists."""
@@ -258,6 +270,8 @@ class LeaseService:
         """Measure the CPU and memory that borrowers use on a provider, and free those of their exited tasks."""
         total = Resources()
         leases = await self._store.peer_leases.list(provider_id=provider_id)
+        if any(is_task_app(each.app) for each in leases):  # a stop may have failed, or this node has restarted
+            await self.preemption.stop_victims()
         # The instances of a local scope have this node's own label, so they are measured with its own.
         for scope in {x.scope for x in leases if x.is_open and not x.scope.is_local}:
             partition = self.partitions.get(scope)

@@ -87,6 +87,10 @@ class Partitions:
         self._policy = policy
         self._partitions: dict[Scope, Partition] = {}
 
+    def list_provider_ids(self) -> set[str]:
+        """Return the IDs of the attached providers. Other nodes that share the store have others."""
+        return {each.info.id for each in self._providers.all()}
+
     def get(self, scope: Scope) -> Partition:
         """Return a scope's partition. Raises `NotFound` unless its provider is attached and can be shared."""
         shared = next((each for each in self._providers.all() if each.info.id == scope.provider_id), None)

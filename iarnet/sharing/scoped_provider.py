@@ -134,15 +134,40 @@ class MemberScope:
         return await run_to_completion(self._deploy(spec.model_copy(update={"owner": self.owner}), secrets, inputs))
 
     async def reserve_task(
-        self, name: str, resources: Resources, needs: DeviceNeeds = NO_DEVICE_NEEDS, max_price: float | None = None
+        self,
+        name: str,
+        resources: Resources,
+        needs: DeviceNeeds = NO_DEVICE_NEEDS,
+        max_price: float | None = None,
+        *,
+        priority: int = 0,
+        preemptible: bool = True,
     ) -> tuple[DeviceGrant, ...]:
         """Hold resources for a task that is about to be deployed. See `ProviderScope.reserve_task`."""
         accounting = self.leases.accounting
         # Checked first, so that a refusal opens no lease.
         self._require_price(resources, max_price)
-        await accounting.require_task_capacity(await self._preview_task_lease(), name, resources, needs)
+        preview = await self._preview_task_lease()
+        entry = accounting.build_entry(preview, name, resources, needs, priority=priority, preemptible=preemptible)
+        await accounting.require_task_capacity(preview, entry)
         async with self.partition.lock(_require_instance_name(name)), self.hold_lease(TASK_APP) as lease:
-            return await accounting.reserve_task(lease, name, resources, needs)
+            return await accounting.reserve_task(lease, entry)
+
+    async def preempt(
+        self,
+        name: str,
+        resources: Resources,
+        needs: DeviceNeeds = NO_DEVICE_NEEDS,
+        max_price: float | None = None,
+        *,
+        priority: int,
+        task_id: str,
+    ) -> bool:
+        """Preempt lower priorities for a task. See `ProviderScope.preempt`."""
+        self._require_price(resources, max_price)
+        lease, name = await self._preview_task_lease(), _require_instance_name(name)
+        entry = self.leases.accounting.build_entry(lease, name, resources, needs, priority=priority)
+        return await run_to_completion(self.leases.preemption.make_room(lease, entry, task_id))
 
     async def hold_allocation(self, name: str, duration_s: float) -> float:
         """Extend or release an allocation. See `ProviderScope.hold_allocation`."""
@@ -153,10 +178,13 @@ class MemberScope:
             return 0.0
         return await self.leases.accounting.hold_allocation(lease, name, duration_s)
 
-    async def wait_for_capacity(self, resources: Resources, needs: DeviceNeeds = NO_DEVICE_NEEDS) -> None:
-        """Wait until a task would fit. See `ProviderScope.wait_for_capacity`."""
-        lease = await self._preview_task_lease()
-        await wait_for_task_capacity(self.leases.accounting, lease, resources, needs, CAPACITY_WAIT_S)
+    async def wait_for_capacity(
+        self, resources: Resources, needs: DeviceNeeds = NO_DEVICE_NEEDS, *, priority: int = 0, count: int = 1
+    ) -> None:
+        """Wait until tasks would fit. See `ProviderScope.wait_for_capacity`."""
+        accounting, lease = self.leases.accounting, await self._preview_task_lease()
+        entry = accounting.build_entry(lease, "", resources, needs, priority=priority)
+        await wait_for_task_capacity(accounting, lease, entry, count, CAPACITY_WAIT_S)
 
     def require_offered(self) -> None:
         """Refuse new work on a provider that the owner does not offer. What runs there can still be removed."""
@@ -352,6 +380,8 @@ class ScopedProvider:
         found = await self._provider.inspect(_require_instance_name(name))
         if found and found.state == "exited" and is_task_app(found.app):
             await self._leases.free_exited_task(self._scope.scope, name)
+            if preemption := await self._leases.find_preemption(self._scope.scope, found):
+                return found.model_copy(update={"preemption": preemption})
         return found
 
     async def list_instances(self, owner: str, app: str | None = None) -> list[Instance]:

@@ -4,8 +4,7 @@ import asyncio
 from contextlib import suppress
 
 from iarnet.errors import InsufficientCapacity
-from iarnet.models.devices import DeviceNeeds
-from iarnet.models.resources import Resources
+from iarnet.models.lease import Lease
 from iarnet.models.sharing import PeerLease
 from iarnet.sharing.accounting import PeerAccounting
 from iarnet.sharing.partitions import Partition
@@ -15,15 +14,15 @@ _RECHECK_INTERVAL_S = 1.0
 
 
 async def wait_for_task_capacity(
-    accounting: PeerAccounting, lease: PeerLease, resources: Resources, needs: DeviceNeeds, timeout_s: float
+    accounting: PeerAccounting, lease: PeerLease, entry: Lease, count: int, timeout_s: float
 ) -> None:
-    """Return once another task of a lease would fit, or after the timeout."""
+    """Return once `count` more tasks like `entry` would fit, or after the timeout."""
     loop = asyncio.get_running_loop()
     deadline = loop.time() + timeout_s
     while loop.time() < deadline:
         changed = accounting.changed
         with suppress(InsufficientCapacity):
-            await accounting.require_task_capacity(lease, "", resources, needs)
+            await accounting.require_task_capacity(lease, entry, count)
             return
         with suppress(TimeoutError):
             async with asyncio.timeout(_RECHECK_INTERVAL_S):
@@ -36,7 +35,7 @@ async def free_exited_task(accounting: PeerAccounting, partition: Partition, lea
     if lock.locked():  # a call of the borrower, which may take minutes; the next measurement tries again
         return
     async with lock:
-        entry = next((each for each in await accounting.list_entries(lease) if each.instance == name), None)
+        entry = await accounting.find_entry(lease, name)
         if entry is None or entry.state != "active" or not entry.resources.memory_bytes:
             return
         if (instance := await partition.provider.inspect(name)) is None:

@@ -26,6 +26,7 @@ from iarnet.models.network import Peer
 from iarnet.models.peer_feed import DiscoveredProvider, PeerChangeBatch, PeerTableSize
 from iarnet.models.plan import ChangeCause, Plan
 from iarnet.models.pool import Pool
+from iarnet.models.preemption import Preemption
 from iarnet.models.provider import ProviderRegistration, ProviderState
 from iarnet.models.resources import Resources
 from iarnet.models.scheduling import PolicyName
@@ -33,6 +34,7 @@ from iarnet.models.sharing import PeerLease, Scope
 from iarnet.models.source import GitSource, SourceSnapshot
 from iarnet.models.task import Task, TaskKind, TaskLogLine, TaskState
 from iarnet.models.task_files import FileSet
+from iarnet.models.task_queue import TaskAssignment
 from iarnet.models.task_template import TaskTemplate
 from iarnet.models.traffic import Endpoint, EndpointState, Route, Service
 from iarnet.models.usage import UsagePoint, UsageReport
@@ -793,10 +795,18 @@ class TaskRepository(Protocol):
         """
         ...
 
+    async def assign_all(self, assignments: Sequence[TaskAssignment], max_active: int) -> bool:
+        """Assign one task, or all members of a gang by rank, or nothing. Returns and raises as `assign`."""
+        ...
+
+    async def preempt(self, victims: Sequence[Lease], preemption: Preemption) -> None:
+        """Mark the attempts of this node's tasks, and the leases of borrowers' tasks, in one transaction."""
+
     async def update(self, task_id: str, change: Callable[[Task], Task]) -> Task:
         """Apply a pure function to a task, and return the result. Raises `NotFound`.
 
-        The same transaction releases the lease of an attempt that has ended, and unblocks or skips dependents.
+        The same transaction releases the lease of an attempt that has ended, unblocks or skips dependents, and
+        applies `settle_gang`.
         """
         ...
 

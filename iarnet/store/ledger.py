@@ -10,6 +10,7 @@ from iarnet.errors import InsufficientCapacity, InvalidInput, NotFound, SpecMism
 from iarnet.models.allocation import is_allocation_name
 from iarnet.models.devices import DeviceGrant
 from iarnet.models.lease import HostPort, Lease
+from iarnet.models.preemption import Preemption
 from iarnet.models.quantity import format_milli_units, format_size
 from iarnet.models.resources import Resources
 from iarnet.models.sharing import is_borrowed
@@ -192,6 +193,13 @@ def reserve_leases(
     return written
 
 
+def mark_leases(connection: Connection, lease_ids: Collection[str], preemption: Preemption) -> None:
+    """Mark leases and their members as preempted in the caller's transaction, unless they have exited."""
+    chosen = or_(_lease.id.in_(lease_ids), _lease.parent.in_(lease_ids))
+    statement = update(tables.leases).where(chosen, _lease.preemption.is_(None), _lease.memory_bytes > 0)
+    connection.execute(statement.values(preemption=preemption))
+
+
 def replace_lease_devices(connection: Connection, lease_id: str, devices: tuple[DeviceGrant, ...]) -> None:
     """Record, in the caller's transaction, that a peer has granted other devices than it had reserved."""
     connection.execute(update(tables.leases).where(_lease.id == lease_id).values(devices=devices or None))
@@ -286,8 +294,11 @@ def _sum(leases: Iterable[Lease]) -> Resources:
 
 
 def _preserve_active_state(lease: Lease, held: Lease | None) -> Lease:
-    """Keep an active lease active when it is reserved again."""
-    if held is None or held.state == "reserved":
+    """Keep an active lease active when it is reserved again, and any lease's age and preemption."""
+    if held is None:
+        return lease
+    lease = lease.model_copy(update={"granted_at": held.granted_at, "preemption": held.preemption})
+    if held.state == "reserved":
         return lease
     return lease.model_copy(update={"state": "active", "expires_at": None})
 
@@ -299,5 +310,9 @@ def _row_to_lease(row: Row[Any]) -> Lease:
 
 
 def _lease_to_row(lease: Lease) -> dict[str, Any]:
-    documents = {"device_needs": lease.device_needs or None, "devices": lease.devices or None}
+    documents = {
+        "device_needs": lease.device_needs or None,
+        "devices": lease.devices or None,
+        "preemption": lease.preemption,
+    }
     return lease.model_dump(exclude={"resources", *documents}) | lease.resources.model_dump() | documents

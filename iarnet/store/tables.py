@@ -33,6 +33,7 @@ from iarnet.models.network import AdvertisedProvider, Peer
 from iarnet.models.peer_feed import PeerChange
 from iarnet.models.plan import Plan
 from iarnet.models.pool import Pool
+from iarnet.models.preemption import Preemption
 from iarnet.models.provider import ProviderRegistration, ProviderState
 from iarnet.models.sharing import PeerLease
 from iarnet.models.source import GitSource, SourceSnapshot
@@ -269,6 +270,10 @@ leases = Table(
     Column("parent", Text),
     Column("device_needs", JsonDocument(DeviceNeeds)),
     Column("devices", JsonDocument(tuple[DeviceGrant, ...])),
+    Column("priority", Integer),
+    Column("preemptible", Boolean),
+    Column("granted_at", UtcDateTime),
+    Column("preemption", JsonDocument(Preemption)),
 )
 
 peer_leases = Table(

@@ -8,13 +8,18 @@ from sqlalchemy import Connection, Text, bindparam, case, delete, func, select, 
 
 from iarnet.errors import AlreadyExists, Conflict, NotFound
 from iarnet.models.devices import DeviceGrant
+from iarnet.models.lease import Lease
+from iarnet.models.preemption import Preemption
 from iarnet.models.provider import ProviderState
 from iarnet.models.task import ACTIVE_STATES, Task, TaskKind, TaskState
+from iarnet.models.task_queue import TaskAssignment
+from iarnet.models.workload import is_task_app
 from iarnet.placement.capacity import allocatable_resources, enforced_resources
-from iarnet.planning.task_lifecycle import begin_attempt, build_task_lease, skip_task
+from iarnet.planning.gang_lifecycle import concerns_gang, settle_gang
+from iarnet.planning.task_lifecycle import begin_attempt, build_task_lease, mark_preempted, skip_task
 from iarnet.store.base import Clock
 from iarnet.store.database import Database
-from iarnet.store.ledger import release_leases, replace_lease_devices, reserve_leases, set_lease_expiry
+from iarnet.store.ledger import mark_leases, release_leases, replace_lease_devices, reserve_leases, set_lease_expiry
 from iarnet.store.pools import require_pools
 from iarnet.store.statements import delete_rows, select_rows
 from iarnet.store.tables import task_dependencies, tasks
@@ -95,23 +100,24 @@ class SqlTaskRepository:
         self, task_id: str, provider: ProviderState, max_active: int, devices: tuple[DeviceGrant, ...] = ()
     ) -> bool:
         """Check the slots and the ledger, and write the attempt and its lease."""
-        now, id = self._clock(), provider.info.id
-        cpu_limited = [id] if "cpu_millis" in enforced_resources(provider) else []
+        return await self.assign_all([TaskAssignment(task_id, provider, devices)], max_active)
 
-        def work(connection: Connection) -> bool:
-            task = _find(connection, task_id)
-            if not task or task.state != "queued":
-                return False
-            if task.needs_slot and connection.execute(_ACTIVE_COUNT).scalar_one() >= max_active:
-                return False
-            quote = provider.info.attributes.quote(task.spec.resources.to_resources())
-            assigned = begin_attempt(task, id, now).update_attempt(quote=quote, devices=devices)
-            lease, limits = build_task_lease(assigned), {id: allocatable_resources(provider)}
-            (granted,) = reserve_leases(connection, {lease.id: lease}, limits, cpu_limited, now)
-            _save(connection, assigned.update_attempt(devices=granted.devices), notify=True)
-            return True
+    async def assign_all(self, assignments: Sequence[TaskAssignment], max_active: int) -> bool:
+        """Assign the tasks in one transaction."""
+        now = self._clock()
+        return await self._database.write_serializable(lambda c: _assign(c, assignments, max_active, now))
 
-        return await self._database.write_serializable(work)
+    async def preempt(self, victims: Sequence[Lease], preemption: Preemption) -> None:
+        """Mark the victims whose attempt or lease still exists."""
+
+        def work(connection: Connection) -> None:
+            for lease in (each for each in victims if is_task_app(each.app)):
+                task = _find(connection, lease.component)
+                if task and task.active_attempt and task.active_attempt.instance == lease.instance:
+                    _save(connection, mark_preempted(task, preemption), notify=False)
+            mark_leases(connection, [each.id for each in victims if not is_task_app(each.app)], preemption)
+
+        await self._database.write_serializable(work)
 
     async def update(self, task_id: str, change: Callable[[Task], Task]) -> Task:
         """Read, change and write a task."""
@@ -119,19 +125,14 @@ class SqlTaskRepository:
 
         def work(connection: Connection) -> Task:
             before = _require(connection, task_id)
-            if (after := change(before)) == before:
-                return before
-            has_finished = after.is_finished and not before.is_finished
-            # The workflow learns of the end of an attempt from the activity that ran it.
-            _save(connection, after, notify=has_finished and not before.active_attempt)
-            if before.active_attempt and not after.active_attempt:
-                release_leases(connection, [before.active_attempt.instance])
-            elif (old := before.active_attempt) and (new := after.active_attempt) and old.devices != new.devices:
-                replace_lease_devices(connection, new.instance, new.devices)
-            _follow_expiry(connection, before, after, now)
-            if has_finished:
-                _resolve_dependents(connection, after, now)
-            return after
+            if not concerns_gang(before, after := change(before)):
+                _apply_change(connection, before, after, now)
+                return after
+            members = [found for id in after.gang if (found := _find(connection, id))]
+            settled = settle_gang([after if each.id == task_id else each for each in members], now)
+            for old, new in zip(members, settled, strict=True):
+                _apply_change(connection, old, new, now)
+            return next(each for each in settled if each.id == task_id)
 
         return await self._database.write_serializable(work)
 
@@ -199,6 +200,41 @@ def _submit(connection: Connection, submitted: Sequence[Task], now: datetime) ->
     for dependency in (each for each in earlier if each.is_finished):
         _resolve_dependents(connection, dependency, now)
     return [_require(connection, task.id) for task in stored] if earlier else stored
+
+
+def _assign(connection: Connection, assignments: Sequence[TaskAssignment], max_active: int, now: datetime) -> bool:
+    found = (_find(connection, each.task_id) for each in assignments)
+    if len(queued := [task for task in found if task and task.state == "queued"]) < len(assignments):
+        return False
+    if queued[0].needs_slot and connection.execute(_ACTIVE_COUNT).scalar_one() + len(queued) > max_active:
+        return False
+    gang_providers = tuple(each.provider.info.id for each in assignments) if queued[0].gang else ()
+    for task, (_, provider, devices) in zip(queued, assignments, strict=True):
+        id, quote = provider.info.id, provider.info.attributes.quote(task.spec.resources.to_resources())
+        assigned = begin_attempt(task, id, now).update_attempt(
+            quote=quote, devices=devices, gang_providers=gang_providers
+        )
+        lease, limits = build_task_lease(assigned), {id: allocatable_resources(provider)}
+        cpu_limited = [id] if "cpu_millis" in enforced_resources(provider) else []
+        (granted,) = reserve_leases(connection, {lease.id: lease}, limits, cpu_limited, now)
+        _save(connection, assigned.update_attempt(devices=granted.devices), notify=True)
+    return True
+
+
+def _apply_change(connection: Connection, before: Task, after: Task, now: datetime) -> None:
+    """Write a changed task, and make its lease and its dependents follow."""
+    if after == before:
+        return
+    has_finished = after.is_finished and not before.is_finished
+    # The workflow learns of the end of an attempt from the activity that ran it.
+    _save(connection, after, notify=has_finished and not before.active_attempt)
+    if before.active_attempt and not after.active_attempt:
+        release_leases(connection, [before.active_attempt.instance])
+    elif (old := before.active_attempt) and (new := after.active_attempt) and old.devices != new.devices:
+        replace_lease_devices(connection, new.instance, new.devices)
+    _follow_expiry(connection, before, after, now)
+    if has_finished:
+        _resolve_dependents(connection, after, now)
 
 
 def _follow_expiry(connection: Connection, before: Task, after: Task, now: datetime) -> None:

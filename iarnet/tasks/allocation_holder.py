@@ -43,7 +43,9 @@ class AllocationHolder:
         while not (allocation.is_stop_requested or lifecycle.has_expired(allocation, self.clock())):
             if cause := allocation.attempts[-1].error:  # its provider has left its group
                 await self._release_at_owner(allocation)
-                return await self._requeue(allocation, IarnetError(cause.message))
+                return await self._requeue(allocation, cause.message)
+            if preemption := allocation.attempts[-1].preemption:
+                return await self._requeue(allocation, preemption.describe())
             if time.monotonic() >= check_at or lifecycle.get_terms(allocation).renew_until:
                 try:
                     await self._confirm(allocation)
@@ -55,7 +57,8 @@ class AllocationHolder:
                     is_unused = allocation.state == "starting"
                     is_lost = isinstance(error, InsufficientCapacity) or is_unused
                     if is_lost or time.monotonic() - failing_since >= _OUTAGE_LIMIT_S:
-                        return await self._requeue(allocation, error)
+                        self.dispatcher.pause_provider(provider_id, error.message)
+                        return await self._requeue(allocation, error.message)
                     await self._report_outage(allocation, error)
                 check_at = time.monotonic() + _CHECK_INTERVAL_S
             await asyncio.sleep(self.get_tick_s())
@@ -108,11 +111,10 @@ class AllocationHolder:
         message = f"{error.message} The allocation moves if that lasts for {_OUTAGE_LIMIT_S:g} s."
         await self.store.tasks.update(allocation.id, lambda current: current.model_copy(update={"message": message}))
 
-    async def _requeue(self, allocation: Task, error: IarnetError) -> Task:
-        self.dispatcher.pause_provider(allocation.attempts[-1].provider_id, error.message)
+    async def _requeue(self, allocation: Task, reason: str) -> Task:
         now = self.clock()
         queued = await self.store.tasks.update(
-            allocation.id, lambda current: lifecycle.requeue_allocation(current, error.message, now)
+            allocation.id, lambda current: lifecycle.requeue_allocation(current, reason, now)
         )
         self.dispatcher.wake()
         return queued

@@ -62,7 +62,8 @@ async def start_members(
         ):
             await tasks.update(task.id, lambda current: fail_without_allocation(current, now))
             continue
-        state = providers.get(allocation.attempts[-1].provider_id) if allocation.state == "running" else None
+        is_granted = allocation.state == "running" and not allocation.is_ending
+        state = providers.get(allocation.attempts[-1].provider_id) if is_granted else None
         if state is None:
             reason = f"Waiting for allocation {allocation.id}, which has no capacity yet."
         elif obstacle := paused.get(state.info.id) or find_member_obstacle(task.spec, state):

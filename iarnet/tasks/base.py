@@ -3,11 +3,11 @@
 from dataclasses import dataclass, field
 from typing import Protocol
 
-from iarnet.models.devices import DeviceGrant, DeviceNeeds
+from iarnet.models.devices import DeviceGrant
+from iarnet.models.preemption import DEFAULT_MAX_PEER_PRIORITY
 from iarnet.models.provider import ProviderInfo
-from iarnet.models.resources import Resources
 from iarnet.models.scheduling import PlacementContext
-from iarnet.models.task import Task, TaskNotice
+from iarnet.models.task import Task, TaskNotice, TaskSpec
 from iarnet.models.task_files import FileLimits
 
 
@@ -15,7 +15,8 @@ from iarnet.models.task_files import FileLimits
 class TaskPolicy:
     """The `tasks` settings, and the node that applies them. `owner` labels its instances.
 
-    `placement` has the configured placement policy and the node's location.
+    `placement` has the configured placement policy and the node's location. `max_peer_priority` is
+    `sharing.max_priority`.
     """
 
     node: str
@@ -28,6 +29,7 @@ class TaskPolicy:
     file_limits: FileLimits
     max_file_storage_bytes: int
     retention_s: float
+    max_peer_priority: int = DEFAULT_MAX_PEER_PRIORITY
     placement: PlacementContext = field(default_factory=PlacementContext)
 
 
@@ -48,24 +50,24 @@ class TaskWorkflows(Protocol):
 class TaskReservations(Protocol):
     """The owners of peers' providers. All methods raise the errors of the provider contract."""
 
-    async def reserve(
-        self,
-        provider: ProviderInfo,
-        instance: str,
-        resources: Resources,
-        needs: DeviceNeeds,
-        max_price: float | None = None,
-    ) -> tuple[DeviceGrant, ...]:
-        """Have resources held for an instance for 60 s, and return its devices. Idempotent.
+    async def reserve(self, provider: ProviderInfo, task: Task) -> tuple[DeviceGrant, ...]:
+        """Have resources held for a queued task's next attempt for 60 s, and return its devices. Idempotent.
 
         Raises:
             InsufficientCapacity: The owner has no room.
-            ProviderRefused: The owner's quote exceeds `max_price`.
+            ProviderRefused: The owner's quote exceeds the task's maximum price.
         """
         ...
 
-    async def wait_for_capacity(self, provider: ProviderInfo, resources: Resources, needs: DeviceNeeds) -> None:
-        """Return once `reserve` may succeed, or after at most half a minute."""
+    async def release(self, provider: ProviderInfo, task: Task) -> None:
+        """Give up what `reserve` may hold for a task that has not been assigned."""
+
+    async def wait_for_capacity(self, provider: ProviderInfo, spec: TaskSpec, count: int) -> None:
+        """Return once `reserve` may succeed for this many tasks, or after at most half a minute."""
+
+    async def preempt(self, provider: ProviderInfo, task: Task) -> bool:
+        """Have lower priorities preempted if a task then fits, and return whether room is being made. Idempotent."""
+        ...
 
     async def hold(self, provider: ProviderInfo, name: str, duration_s: float) -> float:
         """Have an allocation's reservation last for a duration from now, or release it with zero.

@@ -12,10 +12,10 @@ from iarnet.errors import IarnetError, InsufficientCapacity, NotFound
 from iarnet.models.lease import Lease, select_counted
 from iarnet.models.provider import ProviderState
 from iarnet.models.task import ACTIVE_STATES, WAITING_STATES, Task, TaskNotice
-from iarnet.models.task_queue import ProviderRefusal, QueueSnapshot
+from iarnet.models.task_queue import ProviderRefusal, QueueSnapshot, TaskAssignment
 from iarnet.models.workload import is_task_app
-from iarnet.placement.capacity import add_reservation
-from iarnet.placement.task_queue import plan_dispatch
+from iarnet.placement.capacity import add_reservation, group_by_ledger
+from iarnet.placement.task_queue import QueueDecision, plan_dispatch
 from iarnet.planning.node_selection import is_provider_stale
 from iarnet.planning.task_lifecycle import begin_attempt
 from iarnet.runtime import fault_injection
@@ -25,6 +25,7 @@ from iarnet.tasks.allocation_queue import end_overdue_requests, start_members
 from iarnet.tasks.base import TaskPolicy, TaskReservations, TaskWorkflows
 from iarnet.tasks.group_turns import GroupTurns
 from iarnet.tasks.peer_requests import PeerRequests
+from iarnet.tasks.preemption import TaskPreemptor
 
 # Applications, gossip and other processes change the capacity and the queue without waking the loops.
 _RECHECK_INTERVAL_S = 1.0
@@ -47,6 +48,7 @@ class TaskDispatcher:
     Attributes:
         on_dispatch: Called after each pass, with the IDs of the providers that the waiting tasks need.
         reservations: The owners of peers' providers.
+        preemptor: Carries out preemptions.
         turns: Holds back the work of groups until it has the turn.
     """
 
@@ -55,6 +57,7 @@ class TaskDispatcher:
     ) -> None:
         self.on_dispatch: Callable[[frozenset[str]], None] = lambda provider_ids: None
         self.reservations = reservations
+        self.preemptor = TaskPreemptor(store.tasks, reservations, policy.node, clock, self.wake)
         self.turns = GroupTurns(self.wake)
         self._store = store
         self._workflows = workflows
@@ -94,6 +97,7 @@ class TaskDispatcher:
             )
         finally:
             await self._peers.aclose()
+            await self.preemptor.aclose()
 
     async def dispatch(self) -> bool:
         """Assign the queued tasks that fit, and store why the others wait. Return whether any were queued."""
@@ -109,7 +113,7 @@ class TaskDispatcher:
             else:
                 self.turns.offer((), ())
                 self._awaited = frozenset()
-            self.on_dispatch(self._awaited)
+                self.on_dispatch(self._awaited)
             return bool(queued)
         finally:
             self._notices_due.set()
@@ -139,15 +143,18 @@ class TaskDispatcher:
     async def _build_snapshot(self, queued: Sequence[Task], pending: Mapping[str, str]) -> QueueSnapshot:
         """Read the rest of a snapshot. `queued` is newest first, and `pending` has provider IDs by task ID."""
         active, now = await self._store.tasks.list_tasks(ACTIVE_STATES), time.monotonic()
+        borrowed = await self._list_borrowed_tasks()
         # Only the node that knows a peer can ask it. Another node on this store has its own entry for that peer.
         known = await self._store.providers.list_states()
         states = {s.info.id: s for s in known if not s.info.node_id or s.info.home == self._policy.node}
-        assigned = {task.id for task in active}
+        assigned, pools = {task.id for task in active}, group_by_ledger([*states.values()])
         unassigned = [task for task in reversed(queued) if task.id not in assigned and not task.spec.allocation]
         for task in (each for each in unassigned if each.id in pending):
             active.append(begin_attempt(task, id := pending[task.id], task.created_at))
-            if id in states:
-                states[id] = add_reservation(states[id], [task.spec.resources.to_resources()], task.spec.devices)
+            for sibling in pools.get(id, ()):
+                states[sibling] = add_reservation(
+                    states[sibling], [task.spec.resources.to_resources()], task.spec.devices
+                )
         paused = [ProviderRefusal(id, pause.reason) for id, pause in self._pauses.items() if pause.until > now]
         return QueueSnapshot(
             queued=tuple(task for task in unassigned if task.id not in pending),
@@ -155,7 +162,8 @@ class TaskDispatcher:
             providers=tuple(states.values()),
             max_concurrent=self._policy.max_concurrent,
             refusals=(*self._peers.refusals, *paused, *self._refuse_stale(states.values())),
-            borrowed=await self._list_borrowed_tasks(),
+            borrowed=borrowed,
+            nominations=self.preemptor.list_nominations(),
             deferred=self.turns.list_deferred(unassigned, states.values()),
             context=await self._contexts.load_for_queue(known, active, queued, [*pending.values()]),
         )
@@ -171,25 +179,40 @@ class TaskDispatcher:
         self._notices_due.set()
 
     async def _dispatch(self, snapshot: QueueSnapshot, pending: Mapping[str, str]) -> None:
+        decisions = plan_dispatch(snapshot)
+        try:
+            await self._start_tasks(snapshot, decisions)
+        except InsufficientCapacity:  # taken in the meantime; later tasks must not overtake this one
+            return
+        await self._record_waits(snapshot, decisions, pending)
+        await self.preemptor.apply(snapshot, decisions)
+
+    async def _start_tasks(self, snapshot: QueueSnapshot, decisions: Sequence[QueueDecision]) -> None:
+        """Assign the tasks that go to this node's providers, and ask the owners for the others."""
         tasks, limit = self._store.tasks, snapshot.max_concurrent
         states = {state.info.id: state for state in snapshot.providers}
         waiting = {task.id: task for task in snapshot.queued}
-        decisions = plan_dispatch(snapshot)
-        for decision in (each for each in decisions if each.provider_id):
-            if (state := states[decision.provider_id]).info.node_id:
-                self._peers.add(waiting[decision.task_id], state)
+        chosen = {each.task_id: states[each.provider_id] for each in decisions if each.provider_id}
+        for task in (waiting[id] for id in chosen if not (waiting[id].gang and waiting[id].index)):
+            members = [(waiting[id], chosen[id]) for id in task.gang or [task.id]]
+            if any(state.info.node_id for _, state in members):
+                self._peers.add(members)
                 continue
-            try:
-                await tasks.assign(decision.task_id, state, limit)
-            except InsufficientCapacity:  # taken in the meantime; later tasks must not overtake this one
-                return
+            await tasks.assign_all([TaskAssignment(member.id, state) for member, state in members], limit)
             fault_injection.crash_if_fault_armed("task.assigned")
             if self.turns.heads:  # the next pass gives up the turn
                 self.wake()
             self._notices_due.set()
+
+    async def _record_waits(
+        self, snapshot: QueueSnapshot, decisions: Sequence[QueueDecision], pending: Mapping[str, str]
+    ) -> None:
+        """Store why tasks wait, and close the providers that they wait for to borrowers."""
+        tasks, waiting = self._store.tasks, {task.id: task for task in snapshot.queued}
         # An owner may yet refuse, and another pass follows its answer. Until then, the result is provisional.
         is_provisional = bool(pending or self._peers.list_pending())
         self._awaited = (self._awaited if is_provisional else frozenset()).union(*(d.awaited for d in decisions))
+        self.on_dispatch(self._awaited)
         changed = (d for d in decisions if d.reason not in ("", waiting[d.task_id].message))
         await tasks.set_messages(
             {d.task_id: d.reason for d in changed if not (is_provisional and waiting[d.task_id].message)}
@@ -205,7 +228,9 @@ class TaskDispatcher:
         """Return the ledger's entries for other nodes' tasks that have not exited."""
         apps = [each.ledger_app for each in await self._store.peer_leases.list() if is_task_app(each.app)]
         entries = [entry for app in apps for entry in await self._store.ledger.list_leases(app=app)]
-        return tuple(entry for entry in select_counted(entries) if entry.resources.memory_bytes)
+        running = (entry for entry in select_counted(entries) if entry.resources.memory_bytes)
+        limit = self._policy.max_peer_priority
+        return tuple(entry.model_copy(update={"priority": min(entry.priority, limit)}) for entry in running)
 
     async def _notify(self) -> bool:
         while batch := await self._store.tasks.list_notices(_NOTICE_BATCH):

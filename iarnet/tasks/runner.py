@@ -127,7 +127,11 @@ class TaskRunner:
         except (ProviderUnavailable, StoreUnavailable):
             raise
         except Cancelled:
-            task = await self._decide(task, ("stopped", lifecycle.STOPPED))
+            task = await self.store.tasks.get(task.id)
+            if (attempt := task.attempts[-1]).preemption and not (attempt.deployed_at or task.gang):
+                await provider.remove(name, TASK_EPOCH)
+                return await self._requeue(task, attempt.preemption.describe())
+            task = await self._decide(task, lifecycle.find_interruption(task) or ("stopped", lifecycle.STOPPED))
         except IarnetError as error:
             if isinstance(error, InsufficientCapacity) and task.state == "starting":
                 await provider.remove(name, TASK_EPOCH)
@@ -175,7 +179,7 @@ class TaskRunner:
         )
 
     async def _deploy(self, task: Task, spec: InstanceSpec, provider: Provider) -> Instance:
-        if task.is_stop_requested:
+        if lifecycle.find_interruption(task):
             raise Cancelled(lifecycle.STOPPED.message)
         if task.claim and task.claim.restart_at:
             await self._await_unless_stopped(
@@ -194,7 +198,9 @@ class TaskRunner:
     async def _launch(self, task: Task, spec: InstanceSpec, provider: Provider) -> Instance:
         await self.janitor.wait_for_release(provider.info.id)
         now = self.clock()
-        await self.store.tasks.update(task.id, lambda current: lifecycle.mark_deployed(current, now))
+        task = await self.store.tasks.update(task.id, lambda current: lifecycle.mark_deployed(current, now))
+        if lifecycle.find_interruption(task):
+            raise Cancelled(lifecycle.STOPPED.message)
         instance = await provider.deploy(spec)
         if instance.state in _STARTED_STATES:
             return instance
@@ -210,7 +216,7 @@ class TaskRunner:
         future = asyncio.ensure_future(work)
         try:
             while not (await asyncio.wait([future], timeout=self._get_tick_s()))[0]:
-                if (await self.store.tasks.get(task.id)).is_stop_requested:
+                if lifecycle.find_interruption(await self.store.tasks.get(task.id)):
                     raise Cancelled(lifecycle.STOPPED.message)
             return future.result()
         finally:
@@ -297,8 +303,8 @@ class TaskRunner:
         return min(max(_MIN_TICK_S, _TICK_PER_ATTEMPT_S * len(self._locks)), _MAX_TICK_S)
 
     def _check_deadline(self, task: Task) -> _Verdict | None:
-        if task.is_stop_requested:
-            return "stopped", lifecycle.STOPPED
+        if interruption := lifecycle.find_interruption(task):
+            return interruption
         if (attempt := task.attempts[-1]).outcome and attempt.error:  # a claim has been told to move
             return attempt.outcome, attempt.error
         started_at, limit = task.attempts[-1].started_at or task.attempts[-1].deployed_at, task.spec.timeout_s
@@ -353,16 +359,24 @@ class TaskRunner:
         return await self.store.tasks.update(task.id, lambda current: lifecycle.decide_attempt(current, *verdict))
 
     async def _withdraw(self, task: Task, error: IarnetError) -> Task:
-        """Queue a task again whose attempt has not run, and keep tasks off its provider for a moment."""
+        """Queue a task again whose attempt has not run, and keep tasks off its provider for a moment.
+
+        The attempt of a gang's member fails instead, because the other members may have run.
+        """
         self.dispatcher.pause_provider(task.attempts[-1].provider_id, error.message)
-        now, reason = self.clock(), f"Waiting for capacity: {error.message}"
+        if task.gang:
+            return await self._end(await self._decide(task, ("failed", self._describe_error(error))), is_paused=True)
+        return await self._requeue(task, f"Waiting for capacity: {error.message}")
+
+    async def _requeue(self, task: Task, reason: str) -> Task:
+        now = self.clock()
         task = await self.store.tasks.update(
             task.id, lambda current: lifecycle.withdraw_attempt(current, reason, now)
         )
         self.dispatcher.wake()
         return task
 
-    async def _end(self, task: Task, *, is_retained: bool = False) -> Task:
+    async def _end(self, task: Task, *, is_retained: bool = False, is_paused: bool = False) -> Task:
         now = self.clock()
         ended = await self.store.tasks.update(
             task.id,
@@ -372,7 +386,9 @@ class TaskRunner:
                 else lifecycle.end_attempt(current, now, is_retained=is_retained)
             ),
         )
-        self.dispatcher.resume_provider(task.attempts[-1].provider_id)
+        if not is_paused:
+            self.dispatcher.resume_provider(task.attempts[-1].provider_id)
+        self.dispatcher.wake()
         return ended
 
     def _describe_error(self, error: IarnetError) -> TaskError:

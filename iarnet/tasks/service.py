@@ -9,7 +9,7 @@ from secrets import token_hex
 
 import structlog
 
-from iarnet.errors import IarnetError, InvalidInput, NotFound, ProviderUnavailable
+from iarnet.errors import IarnetError, InsufficientCapacity, InvalidInput, NotFound, ProviderUnavailable
 from iarnet.models.allocation import AllocationTerms
 from iarnet.models.task import Task, TaskLogLine, TaskSpec, TaskSubmission
 from iarnet.models.workload import TASK_APP, TASK_EPOCH
@@ -80,6 +80,7 @@ class TaskService:
             states = await self.store.providers.list_states()
             for spec in specs:
                 await self._require_secrets(spec)
+                self._require_gang_slots(spec)
                 if spec.placement.pool:
                     await self.store.pools.get(spec.placement.pool)
                 if spec.placement.group:
@@ -168,6 +169,11 @@ class TaskService:
             defaults = {"timeout_s": 0.0, "cleanup": True}
         missing = {name: value for name, value in defaults.items() if getattr(task.spec, name) is None}
         return task.model_copy(update={"spec": task.spec.model_copy(update=missing)})
+
+    def _require_gang_slots(self, spec: TaskSpec) -> None:
+        if spec.gang and spec.count > (limit := self.policy.max_concurrent):
+            message = f"The gang can never start: it has {spec.count} members, and tasks.max_concurrent is {limit}."
+            raise InsufficientCapacity(message, where="count", hint="Use fewer members, or raise that setting.")
 
     async def _require_secrets(self, spec: TaskSpec) -> None:
         for variable, name in spec.secrets.items():

@@ -13,7 +13,9 @@ from tests.e2e.tasks import describe_script, get_task, read_output, submit, wait
 
 pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
 
-_POINTS = [*(point for point in FAULT_POINTS if point.startswith("task.")), "container.created", "container.started"]
+# `test_preemption.py` reaches the remaining one.
+_TASK_POINTS = [point for point in FAULT_POINTS if point.startswith("task.") and point != "task.preempted"]
+_POINTS = [*_TASK_POINTS, "container.created", "container.started"]
 
 
 @pytest.fixture(scope="module")

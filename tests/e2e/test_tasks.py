@@ -30,7 +30,7 @@ def test_task_reports_its_output_and_exit_code_for_each_attempt(node: NodeProces
 
 def test_queue_serves_priority_then_age_and_says_why_tasks_wait(node: NodeProcess) -> None:
     whole = {"memory_bytes": 100 * MIB}
-    (holder,) = submit(node, describe_script(_WAIT, resources=whole))
+    (holder,) = submit(node, describe_script(_WAIT, resources=whole, preemptible=False))
     wait_for_output(node, holder, "ready")
     old, young, urgent = submit(node, *(describe_script("true", resources=whole, priority=p) for p in (0, 0, 5)))
     assert "memory 100 MiB requested" in until(lambda: get_task(node, urgent)["message"], "a reason")

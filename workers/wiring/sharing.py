@@ -35,6 +35,7 @@ class NodeSharing:
 
     async def aclose(self) -> None:
         """Close the connections. Borrowed instances keep running."""
+        await self.leases.preemption.aclose()
         await self.leases.partitions.aclose()
 
     async def _notify(self, lease: PeerLease) -> None:
@@ -51,6 +52,7 @@ def create_sharing_policy(settings: Settings) -> SharingPolicy:
         instances=sharing.instances,
         applications=sharing.applications,
         images=ImagePolicy(sharing.image_storage_bytes, sharing.images, sharing.registries),
+        max_priority=sharing.max_priority,
         abandon_after_s=sharing.abandon_after_s,
         max_allocation_s=sharing.max_allocation_s,
         host_ports=settings.docker.port_range,

@@ -16,7 +16,7 @@ from iarnet.network.base import PeerCalls
 from iarnet.providers.base import ImageSource, Providers
 from iarnet.providers.peer.reservations import PeerReservations
 from iarnet.secrets.base import SecretStore
-from iarnet.sharing.accounting import PeerAccounting
+from iarnet.sharing.leases import LeaseService
 from iarnet.store.base import Clock, Store
 from iarnet.tasks.base import TaskPolicy
 from iarnet.tasks.claim_controller import ClaimController
@@ -41,7 +41,7 @@ class NodeTasks:
         secrets: SecretStore,
         calls: PeerCalls,
         network: GroupHost,
-        accounting: PeerAccounting,
+        leases: LeaseService,
         owner: str,
         clock: Clock,
     ) -> None:
@@ -49,8 +49,9 @@ class NodeTasks:
             settings, client, store=store, providers=providers, secrets=secrets, calls=calls, owner=owner, clock=clock
         )
         dispatcher, policy, self.janitor = self.service.dispatcher, self.service.policy, self.service.janitor
-        accounting.on_release = dispatcher.wake
-        dispatcher.on_dispatch = accounting.set_awaited_providers
+        leases.accounting.on_release = dispatcher.wake
+        dispatcher.on_dispatch = leases.accounting.set_awaited_providers
+        dispatcher.preemptor.on_preempt = leases.preemption.stop_victims
         notify = partial(notify_group_workflow, client, settings.node_name)
         self.groups = GroupService(
             store, dispatcher, calls, network, notify, clock=clock, shares_store=settings.shares_store
@@ -83,7 +84,7 @@ def create_task_service(
     policy = create_task_policy(
         settings.tasks, node=settings.node_name, owner=owner, shares_store=settings.shares_store
     )
-    policy = replace(policy, placement=settings.placement_context)
+    policy = replace(policy, placement=settings.placement_context, max_peer_priority=settings.sharing.max_priority)
     dispatcher = TaskDispatcher(store, TemporalTaskWorkflows(client), PeerReservations(calls), policy, clock)
     return TaskService(store, providers, secrets, dispatcher, TaskJanitor(store, providers, owner), policy, clock)
 

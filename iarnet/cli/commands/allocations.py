@@ -74,6 +74,10 @@ def create_allocation(
     ] = None,
     task_type: Annotated[_Text, typer.Option(metavar="TEXT", help="What the capacity is for.")] = None,
     priority: Annotated[int | None, typer.Option(metavar="N", help="Higher is served first. Defaults to 0.")] = None,
+    preemptible: Annotated[
+        bool | None,
+        typer.Option("--preemptible/--no-preemptible", help="Let a higher priority take it. On by default."),
+    ] = None,
     timeout: Annotated[_Text, typer.Option(metavar="DURATION", help="How long to wait. Defaults to 1m.")] = None,
     duration: Annotated[
         _Text, typer.Option("--duration", metavar="DURATION", help="How long to hold it. Defaults to 1h.")
@@ -111,6 +115,7 @@ def create_allocation(
     placement = {"providers": providers, "pool": pool, "group": group, "regions": regions, "policy": policy}
     body = merge_fields(
         {"request_id": idempotency_key, "name": name, "task_type": task_type, "priority": priority},
+        {"preemptible": preemptible},
         {
             "timeout_secs": _parse_seconds(timeout, "--timeout"),
             "duration_secs": _parse_seconds(duration, "--duration"),

@@ -54,6 +54,9 @@ def run_task(
     count: Annotated[
         int | None, typer.Option(metavar="N", help="Run an array of N tasks, each with its IARNET_TASK_INDEX.")
     ] = None,
+    gang: Annotated[
+        bool | None, typer.Option("--gang/--no-gang", help="Start the array only as a whole, and fail it as a whole.")
+    ] = None,
     spread: Annotated[
         _Text, typer.Option(metavar="DOMAIN", help="Spread the array by node, datacenter or region.")
     ] = None,
@@ -96,7 +99,7 @@ def run_task(
             _select_workload(session, kind, words, template, parameters),
             workload.to_fields(session),
             {"type": kind, "count": count, "depends_on": depends_on or None, "retries": retries, "cleanup": cleanup},
-            {"placement": {"spread": spread}},
+            {"gang": gang, "placement": {"spread": spread}},
             parse_vm_options(session, cloud_init, publish or (), boot_timeout),
             parse_quantity_options(timeout=timeout),
         )

@@ -228,6 +228,7 @@ def _list_facts(task: Task) -> Iterator[tuple[str, str]]:
     yield "Ports", format_ports(task)
     yield "Timeout", f"{spec.timeout_s:g}s" if spec.timeout_s else "none"
     yield from (("Retries", str(spec.retries)), ("Priority", str(spec.priority)))
+    yield from (("Preemptible", "" if spec.preemptible else "no"), ("Gang", ", ".join(task.gang)))
     yield "Depends on", ", ".join(task.dependencies)
     yield "Inputs", ", ".join(each.name or "." for each in spec.inputs)
     if task.attempts and (outputs := task.attempts[-1].outputs):

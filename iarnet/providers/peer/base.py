@@ -45,7 +45,14 @@ class ProviderScope(Protocol):
         ...
 
     async def reserve_task(
-        self, name: str, resources: Resources, needs: DeviceNeeds, max_price: float | None = None
+        self,
+        name: str,
+        resources: Resources,
+        needs: DeviceNeeds,
+        max_price: float | None,
+        *,
+        priority: int,
+        preemptible: bool,
     ) -> tuple[DeviceGrant, ...]:
         """Hold resources for a task's instance for 60 s, or until it is deployed or removed. Idempotent.
 
@@ -53,7 +60,7 @@ class ProviderScope(Protocol):
             The devices that the owner has picked.
 
         Raises:
-            InsufficientCapacity: They exceed a limit, or the owner's own tasks are waiting for them.
+            InsufficientCapacity: They exceed a limit, or the owner's own tasks or a nominated one wait for them.
             ProviderRefused: The borrower's tasks were evicted, or the quote exceeds `max_price`.
         """
 
@@ -62,11 +69,35 @@ class ProviderScope(Protocol):
 
         Returns:
             The seconds granted: at most `sharing.max_allocation_s`, and zero if nothing is held under that name.
+
+        Raises:
+            InsufficientCapacity: It was preempted.
         """
         ...
 
-    async def wait_for_capacity(self, resources: Resources, needs: DeviceNeeds) -> None:
-        """Return once `reserve_task` would succeed, or after `CAPACITY_WAIT_S`."""
+    async def preempt(
+        self,
+        name: str,
+        resources: Resources,
+        needs: DeviceNeeds,
+        max_price: float | None,
+        *,
+        priority: int,
+        task_id: str,
+    ) -> bool:
+        """Stop borrowers' tasks of lower priorities if this one then fits, and nominate it for what they free.
+
+        Returns:
+            Whether the task is nominated. The call must be repeated within `NOMINATION_S` for it to remain so.
+
+        Raises:
+            InsufficientCapacity: Other work comes first.
+            ProviderRefused: As `reserve_task`.
+        """
+        ...
+
+    async def wait_for_capacity(self, resources: Resources, needs: DeviceNeeds, *, priority: int, count: int) -> None:
+        """Return once `reserve_task` would succeed `count` times, or after `CAPACITY_WAIT_S`."""
 
 
 class ProviderScopes(Protocol):

@@ -16,10 +16,13 @@ from iarnet.models.devices import DeviceGrants, DeviceNeeds
 from iarnet.models.edge import DependencyCondition
 from iarnet.models.image import IMAGE_NAME_PATTERN
 from iarnet.models.instance import Instance, InstanceSpec, ListeningSocket, LogLine, LogQuery, ProbeResult
+from iarnet.models.peer_workloads import MAX_PEER_TASKS
+from iarnet.models.preemption import Priority
 from iarnet.models.provider import ProviderCapabilities, ProviderEvent, ProviderHealth, UsageSample
 from iarnet.models.reconciliation import ManagedResource
 from iarnet.models.resources import Capacity, Resources
 from iarnet.models.sharing import CAPACITY_WAIT_S
+from iarnet.models.task import TaskId
 from iarnet.models.traffic import AppNetwork
 from iarnet.network.base import CALL_TIMEOUT_S
 from iarnet.providers import capabilities
@@ -68,10 +71,17 @@ class DeployArguments(Value):
 
 
 class DemandArguments(Value):
-    """The resources and the devices that a task needs."""
+    """The resources and the devices that a task needs, and its priority."""
 
     resources: Resources
     devices: DeviceNeeds = DeviceNeeds()
+    priority: Priority = 0
+
+
+class CapacityArguments(DemandArguments):
+    """`count` tasks that are to fit together."""
+
+    count: int = Field(default=1, ge=1, le=MAX_PEER_TASKS + 1)
 
 
 class ReservationResult(Value):
@@ -80,10 +90,22 @@ class ReservationResult(Value):
     devices: DeviceGrants = ()
 
 
-class ReservationArguments(InstanceArguments, DemandArguments):
+class TaskArguments(InstanceArguments, DemandArguments):
     """The instance of a task, which does not exist yet, its resources, and the most that it pays per hour."""
 
     max_price: float | None = None
+
+
+class ReservationArguments(TaskArguments):
+    """A task to reserve for, and whether the work of borrowers may preempt it."""
+
+    preemptible: bool = True
+
+
+class PreemptArguments(TaskArguments):
+    """A task to make room for. Its victims learn its ID."""
+
+    task_id: TaskId
 
 
 class HoldArguments(InstanceArguments):
@@ -198,7 +220,14 @@ class Feed(Generic[Arguments, Result]):
 
 
 async def _reserve_task(scope: ProviderScope, arguments: ReservationArguments) -> ReservationResult:
-    devices = await scope.reserve_task(arguments.name, arguments.resources, arguments.devices, arguments.max_price)
+    devices = await scope.reserve_task(
+        arguments.name,
+        arguments.resources,
+        arguments.devices,
+        arguments.max_price,
+        priority=arguments.priority,
+        preemptible=arguments.preemptible,
+    )
     return ReservationResult(devices=devices)
 
 
@@ -303,16 +332,23 @@ HOLD_ALLOCATION = Call(
 RESERVE_TASK = Call("provider.reserve_task", ReservationArguments, ReservationResult, _reserve_task, 15.0)
 WAIT_FOR_CAPACITY = Call(
     "provider.wait_for_capacity",
-    DemandArguments,
+    CapacityArguments,
     None,
-    lambda s, a: s.wait_for_capacity(a.resources, a.devices),
+    lambda s, a: s.wait_for_capacity(a.resources, a.devices, priority=a.priority, count=a.count),
     CAPACITY_WAIT_S + 10,
+)
+PREEMPT = Call(
+    "provider.preempt",
+    PreemptArguments,
+    bool,
+    lambda s, a: s.preempt(a.name, a.resources, a.devices, a.max_price, priority=a.priority, task_id=a.task_id),
+    15.0,
 )
 LOGS = Feed("provider.logs", LogArguments, LogLine, lambda s, a: s.provider.logs(a.name, a.query))
 EVENTS = Feed("provider.events", NoArguments, ProviderEvent, lambda s, _: s.provider.events(s.owner))
 
 CALLS: tuple[Call[Any, Any], ...] = (
-    *(RESERVE_TASK, HOLD_ALLOCATION, WAIT_FOR_CAPACITY),
+    *(RESERVE_TASK, HOLD_ALLOCATION, WAIT_FOR_CAPACITY, PREEMPT),
     *(CHECK_HEALTH, CAPACITY, USAGE, DEPLOY, WAIT_READY, STOP, RESTART, REMOVE, RELEASE, INSPECT, LIST_INSTANCES),
     *(LIST_MANAGED_OBJECTS, REMOVE_MANAGED_OBJECT, MEASURE_VOLUMES, MEASURE_DISK, PROBE, LIST_LISTENERS),
     *(LIST_IMAGE_VOLUME_PATHS, ENSURE_NETWORK, IS_HOST_PORT_FREE),
