@@ -25,6 +25,7 @@ HASHED_FIELDS: Mapping[str, tuple[str, ...]] = {
         "allocation",
         "priority",
         "preemptible",
+        "is_claim",
         "vm",
         "device_needs",
     ),

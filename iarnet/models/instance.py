@@ -40,7 +40,7 @@ class InstanceSpec(Value):
     from which of the borrower's allocations a task takes its resources. A peer refuses to create an instance for
     which it quotes more than `max_price`. `devices` are those that the ledger has granted; the owner of a peer's
     provider replaces them with its own choice for `device_needs`.
-    `priority` and `preemptible` are those of a task, for the ledger of a peer.
+    `priority`, `preemptible` and `is_claim` are those of a task, for the ledger of a peer.
     """
 
     name: str = Field(pattern=r"^[a-z0-9][a-z0-9-]{0,120}$")
@@ -79,6 +79,7 @@ class InstanceSpec(Value):
     max_price: float | None = Field(default=None, ge=0)
     priority: Priority = 0
     preemptible: bool = True
+    is_claim: bool = False
 
     @property
     def spec_hash(self) -> str:

@@ -21,8 +21,9 @@ class Lease(Value):
     A lease with a `parent`, the ID of an allocation's lease, takes its resources and devices from that one. It counts
     against the provider only once the parent has ended.
 
-    The last four fields matter only for the tasks of borrowers. `priority` is as requested, before the owner's limit.
+    The last five fields matter only for the tasks of borrowers. `priority` is as requested, before the owner's limit.
     `granted_at` is when the lease was first written, and `preemption` is set once its instance has to stop.
+    With `is_claim`, the owner's queue does not expect the lease to end.
     """
 
     id: str
@@ -41,6 +42,7 @@ class Lease(Value):
     preemptible: bool = True
     granted_at: Timestamp | None = None
     preemption: Preemption | None = None
+    is_claim: bool = False
 
 
 def select_counted(leases: Iterable[Lease]) -> list[Lease]:

@@ -1,6 +1,7 @@
 """Checks for the members of an allocation: the tasks and claims that run in its capacity."""
 
 from iarnet.errors import InsufficientCapacity
+from iarnet.models.claim_state import ClaimState
 from iarnet.models.devices import DeviceNeeds
 from iarnet.models.provider import ProviderState
 from iarnet.models.quantity import format_milli_units, format_size
@@ -10,9 +11,10 @@ from iarnet.placement.filters import find_provider_rejection
 from iarnet.placement.task_queue import build_task_demand
 
 
-def find_member_obstacle(spec: TaskSpec, state: ProviderState) -> str:
+def find_member_obstacle(spec: TaskSpec, state: ProviderState, claim: ClaimState | None = None) -> str:
     """Return why a member cannot run on its allocation's provider, or "". The ledger checks the capacity."""
-    demand = build_task_demand(spec).model_copy(update={"resources": Resources(), "devices": DeviceNeeds()})
+    demand = build_task_demand(spec, claim=claim)
+    demand = demand.model_copy(update={"resources": Resources(), "devices": DeviceNeeds()})
     rejection = find_provider_rejection([demand], state)
     return rejection.reason if rejection else ""
 

@@ -277,10 +277,11 @@ def _without_tasks(state: ProviderState, pool: Sequence[str], snapshot: QueueSna
     """Return a provider's state once the running tasks have ended. Claims and allocations stay, like applications."""
     counted = [task for task in snapshot.active if not task.spec.allocation and (task.needs_slot or task.is_ending)]
     own = [task.spec.resources.to_resources() for task in counted if task.attempts[-1].provider_id in pool]
-    held = sum((*own, *(each.resources for each in snapshot.borrowed if each.provider_id in pool)), Resources())
+    borrowed = [each for each in snapshot.borrowed if not each.is_claim or each.preemption]
+    held = sum((*own, *(each.resources for each in borrowed if each.provider_id in pool)), Resources())
     if state.granted:
         attempts = (task.attempts[-1] for task in counted)
-        holders: tuple[TaskAttempt | Lease, ...] = (*attempts, *snapshot.borrowed)
+        holders: tuple[TaskAttempt | Lease, ...] = (*attempts, *borrowed)
         state = release_devices(
             state, (g for each in holders if each.provider_id == state.info.id for g in each.devices)
         )

@@ -244,6 +244,7 @@ def build_task_instance(task: Task, owner: str, network_size: int) -> InstanceSp
         aliases=(_build_host_name(task.id),) if task.gang and spec.type == "container" else (),
         priority=spec.priority,
         preemptible=spec.preemptible,
+        is_claim=task.kind == "claim",
         container=ContainerOptions(stop_grace_period_s=spec.stop_grace_period_s),
     )
 

@@ -274,6 +274,7 @@ leases = Table(
     Column("preemptible", Boolean),
     Column("granted_at", UtcDateTime),
     Column("preemption", JsonDocument(Preemption)),
+    Column("is_claim", Boolean),
 )
 
 peer_leases = Table(

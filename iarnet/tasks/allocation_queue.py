@@ -66,7 +66,7 @@ async def start_members(
         state = providers.get(allocation.attempts[-1].provider_id) if is_granted else None
         if state is None:
             reason = f"Waiting for allocation {allocation.id}, which has no capacity yet."
-        elif obstacle := paused.get(state.info.id) or find_member_obstacle(task.spec, state):
+        elif obstacle := paused.get(state.info.id) or find_member_obstacle(task.spec, state, task.claim):
             reason = f"Waiting for {state.info.id}, where its allocation is: {obstacle.removesuffix('.')}."
         elif allocation.id in full:
             reason = _BEHIND_OTHERS

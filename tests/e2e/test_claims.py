@@ -13,7 +13,7 @@ import pytest
 from tests.devices import configure_gpus, create_device
 from tests.e2e.cluster import ClusterNode, create_cluster, start_network, start_nodes, wait_for_convergence
 from tests.e2e.harness import until
-from tests.e2e.tasks import IMAGE, describe_script
+from tests.e2e.tasks import IMAGE, describe_script, submit, wait_for_end
 
 pytestmark = [pytest.mark.e2e, pytest.mark.slow]
 
@@ -126,6 +126,17 @@ def test_concurrent_claims_from_three_nodes_never_share_a_device(nodes: Nodes, d
             granted = [f"{status['node_name']}/{each['device_id']}" for each in status["devices"]]
             assert list_devices(by_name[status["node_name"]], status["container_id"], devices) == granted
             node.api("POST", f"{_CLAIMS}/{claim['id']}/release").raise_for_status()
+
+
+def test_work_that_waits_for_a_borrowed_claim_does_not_block_the_owner(nodes: Nodes) -> None:
+    borrowed, owner = create_claim(nodes.node2, "sleep 86400", gpus=1, provider="node1"), nodes.node1
+    wait_for_phase(nodes.node2, borrowed, "Running")
+    waiting = create_claim(owner, "sleep 86400", gpus=1, provider="local-docker")
+    (task,) = submit(owner, describe_script("true", placement={"providers": ["local-docker"]}))
+    assert (wait_for_end(owner, task)["state"], get_claim(owner, waiting)["status"]["phase"]) == (
+        "succeeded",
+        "Pending",
+    )
 
 
 def test_claim_leaves_a_gpu_that_disappears(nodes: Nodes, devices: Path) -> None:

@@ -139,6 +139,7 @@ def test_task_awaits_a_provider_that_borrowed_tasks_fill_but_not_one_that_applic
     lease = build_task_lease(begin_attempt(build_tasks(build_spec(50), key="other")[0], "p", NOW))
     assert plan(queued, states, borrowed=[lease])[0].awaited == {"p"}
     assert plan(queued, states)[0].awaited == set()
+    assert plan(queued, states, borrowed=[lease.model_copy(update={"is_claim": True})])[0].awaited == set()
 
 
 def test_scope_of_adopted_applications_runs_no_task() -> None:
