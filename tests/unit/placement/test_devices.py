@@ -167,9 +167,10 @@ def test_shares_do_not_starve_a_task_that_needs_the_whole_gpu() -> None:
 
 def test_refusal_of_one_device_does_not_cover_other_tasks() -> None:
     refusal = ProviderRefusal("box", "It is taken.", Resources(memory_bytes=MIB), ONE_FPGA)
-    enough = Resources(memory_bytes=GIB)
-    assert (refusal.covers(enough, ONE_FPGA), refusal.covers(enough, DeviceNeeds())) == (True, False)
-    assert ProviderRefusal("box", "It is paused.").covers(enough, ONE_FPGA)
+    plain = TaskSpec(image="busybox")
+    same = TaskSpec(image="busybox", devices=ONE_FPGA)
+    assert (refusal.covers(same), refusal.covers(plain)) == (True, False)
+    assert ProviderRefusal("box", "It is paused.").covers(same)
 
 
 @pytest.mark.parametrize(
