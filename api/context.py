@@ -24,7 +24,7 @@ from iarnet.monitoring.host_monitor import HostMonitor
 from iarnet.monitoring.published_ports import PublishedPortChecker
 from iarnet.network.base import NetworkControl
 from iarnet.observability.log_buffer import LogBuffer
-from iarnet.providers.base import Providers
+from iarnet.providers.base import ImageCatalog, Providers
 from iarnet.registries.client import RegistryClient
 from iarnet.secrets.base import SecretStore
 from iarnet.sharing.leases import LeaseService
@@ -48,6 +48,7 @@ class ApiContext:
         analyze_manifest: None if the node uses an external analyzer.
         list_refs: Lists the branches and tags of a repository, without importing it.
         code: Reads and edits source code.
+        images: Knows the architectures of images, which a simulated migration needs.
         network: None in a process that serves only the API.
         membership: None in a process that runs no network (`iarnet api`).
         leases: None in a process that runs no network.
@@ -83,6 +84,7 @@ class ApiContext:
     analyze_manifest: ManifestAnalyzer | None = None
     list_refs: Callable[[GitSource], Awaitable[RemoteRefs]] | None = None
     code: CodeRepository | None = None
+    images: ImageCatalog | None = None
     network: NetworkControl | None = None
     membership: "Membership | None" = None
     leases: LeaseService | None = None

@@ -705,6 +705,7 @@ def _create_api_context(
         analyze_manifest=analysis.create_manifest_analyzer(settings, adapters.sources),
         list_refs=adapters.sources.list_refs,
         code=GitCodeRepository(adapters.sources),
+        images=adapters.builder,
         network=network,
         leases=adapters.sharing.leases if network else None,
         adoption=adapters.control.adoption if network else None,

@@ -1,4 +1,4 @@
-"""Routes for instance logs, build logs and placement decisions."""
+"""Routes for instance logs and build logs."""
 
 from datetime import UTC, datetime
 from functools import partial
@@ -19,7 +19,6 @@ from api.views.logs import MergedLog, collect_logs, failure_log_entries, follow_
 from iarnet.errors import InvalidInput, NotFound, ProviderUnavailable
 from iarnet.models.base import AppName, ComponentName, Value
 from iarnet.models.instance import Instance, LogQuery
-from iarnet.models.placement import ProviderAssignment
 from iarnet.store.base import Store
 
 router = APIRouter(prefix="/api/v1/apps/{app}", tags=["logs"])
@@ -35,13 +34,6 @@ class BuildLogView(Value):
 
     component: str
     lines: tuple[str, ...] = Field(examples=[["Step 1/5 : FROM node:20-slim"]])
-
-
-class PlacementExplanation(Value):
-    """A component's latest placement decision and the deployment that made it."""
-
-    deployment_id: str
-    assignment: ProviderAssignment
 
 
 @router.get(
@@ -89,27 +81,6 @@ async def get_build_log(app: AppName, component: ComponentName, context: Context
         hint = "Components with a prebuilt image are not built, and a build that just started has no output yet."
         raise NotFound(f"Component {component!r} has no build log.", where=f"{app}/{component}", hint=hint)
     return BuildLogView(component=component, lines=tuple(context.secrets.redact(line) for line in lines))
-
-
-@router.get(
-    "/components/{component}/why",
-    operation_id="getWhy",
-    summary="Explain a placement",
-    responses=error_responses(NotFound),
-    dependencies=[require("app.read", "app")],
-)
-async def explain_placement(app: AppName, component: ComponentName, context: ContextDep) -> PlacementExplanation:
-    """Return a component's latest placement, with each provider's score or reason for rejection."""
-    await context.store.apps.get(app)
-    for deployment in await context.store.deployments.list(app):
-        plan = await context.store.deployments.get_plan(deployment.id)
-        for assignment in plan.placement.assignments if plan else ():
-            if assignment.component == component:
-                return PlacementExplanation(deployment_id=deployment.id, assignment=assignment)
-    hint = "A component is placed when it is deployed."
-    raise NotFound(
-        f"Component {component!r} of {app!r} has never been placed.", where=f"{app}/{component}", hint=hint
-    )
 
 
 async def read_log_tail(context: ApiContext, app: str, component: str | None, tail: int) -> MergedLog:

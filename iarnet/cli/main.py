@@ -43,6 +43,7 @@ from iarnet.cli.commands import (
     run,
     scheduler,
     secrets,
+    simulate,
     task_files,
     task_templates,
     tasks,
@@ -51,6 +52,7 @@ from iarnet.cli.commands import (
     traffic,
     usage,
     volumes,
+    why,
 )
 from iarnet.cli.exit_codes import EXIT_INTERRUPTED, exit_code_for
 from iarnet.cli.help import PlainHelpCommand, format_command_sections
@@ -66,7 +68,7 @@ HELP_SECTIONS = {
     "Deploy": ("deploy", "import", "branches", "analyze", "plan", "export", "retry", "rollback", "cancel", "code"),
     "Manage applications": ("start", "stop", "restart", "scale", "exec", "delete", "env", "secrets", "volumes"),
     "Tasks": ("run", "tasks", "claims", "allocations"),
-    "Inspect": ("apps", "status", "usage", "top", "logs", "events", "why", "replay"),
+    "Inspect": ("apps", "status", "usage", "top", "logs", "events", "why", "simulate", "replay"),
     "Traffic": ("domains", "routes", "endpoints", "ca"),
     "Node and providers": (
         "up",
@@ -221,7 +223,8 @@ def _build_app() -> typer.Typer:
         "gpus": gpus.list_gpus,
         "logs": logs.show_logs,
         "events": events.show_events,
-        "why": apps.explain_placement,
+        "why": why.explain_placement,
+        "simulate": simulate.simulate_scenario,
         "replay": node.replay_run,
         "endpoints": traffic.list_endpoints,
         "ca": ca.print_ca_certificate,

@@ -32,6 +32,7 @@ Action = Literal[
     "payload.encode",
     "peer.manage",
     "peer.read",
+    "placement.simulate",
     "provider.manage",
     "provider.read",
     "registry.manage",

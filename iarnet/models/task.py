@@ -248,6 +248,7 @@ class Task(Value):
         index: Its position in an array, from 0.
         array_id: The ID of the first element of its array; empty if it is not part of one.
         gang: The IDs of all members of its gang, by rank; empty if it has none.
+        victims: The work that has been preempted for its next attempt, which takes the list into its decision.
         fingerprint: A hash of the submission, which detects a reused idempotency key.
         message: Why it waits, or what currently hinders it.
         error: Why it did not succeed.
@@ -264,6 +265,7 @@ class Task(Value):
     index: int = 0
     array_id: str = ""
     gang: tuple[str, ...] = ()
+    victims: tuple[str, ...] = ()
     fingerprint: str = ""
     actor: str
     state: TaskState

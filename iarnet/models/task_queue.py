@@ -4,6 +4,7 @@ from typing import NamedTuple
 
 from iarnet.models.base import Value
 from iarnet.models.devices import NO_DEVICE_NEEDS, DeviceGrant, DeviceNeeds
+from iarnet.models.explanation import PlacementDecision
 from iarnet.models.lease import Lease
 from iarnet.models.preemption import MAX_PRIORITY
 from iarnet.models.provider import ProviderState
@@ -33,11 +34,12 @@ class ProviderRefusal(NamedTuple):
 
 
 class TaskAssignment(NamedTuple):
-    """A task and its provider. `devices` are those that the owner of a peer's provider has granted."""
+    """A task, its provider, and the reasons. `devices` are those that the owner of a peer's provider has granted."""
 
     task_id: str
     provider: ProviderState
     devices: tuple[DeviceGrant, ...] = ()
+    decision: PlacementDecision = PlacementDecision()
 
 
 class QueueSnapshot(Value):

@@ -1,5 +1,6 @@
 """Affinity terms and failure domains. A term is a provider's label, as `KEY=VALUE`, or the name of a workload."""
 
+from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 
 from iarnet.models.placement import PlacementDemand
@@ -53,3 +54,12 @@ def add_workloads(context: PlacementContext, instances: Iterable[tuple[str, Sequ
     for node, names in instances:
         workloads.setdefault(node, []).extend(names)
     return context.model_copy(update={"workloads": {node: tuple(names) for node, names in workloads.items()}})
+
+
+def remove_app_workloads(context: PlacementContext, app: str) -> PlacementContext:
+    """Return the context without the instances of an application."""
+    workloads = {}
+    for node, names in context.workloads.items():
+        own = Counter(term for name in names if name.startswith(f"{app}/") for term in (app, name))
+        workloads[node] = tuple((Counter(names) - own).elements())
+    return context.model_copy(update={"workloads": workloads})

@@ -109,9 +109,10 @@ class Placer:
         for heap in self._heaps_by_array.pop(booking.demand.array, ()):  # a whole failure domain has become better
             del self._heaps[heap.request]
 
-    def rank(self, demand: PlacementDemand) -> Ranking:
-        """Return every score and rejection for a demand now. This takes time in proportion to the providers."""
-        pairs = [(candidate, self.get_state(id)) for id, candidate in self._candidates.items()]
+    def rank(self, demand: PlacementDemand, among: Iterable[str] | None = None) -> Ranking:
+        """Return the score or rejection of all providers, or of those `among` some IDs. Each of them takes time."""
+        ids = self._candidates if among is None else sorted(among)
+        pairs = [(self._candidates[id], self.get_state(id)) for id in ids]
         return rank_candidates(self._get_request(demand), pairs)
 
     def is_avoided(self, demand: PlacementDemand, provider_id: str) -> bool:

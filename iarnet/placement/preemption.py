@@ -67,6 +67,11 @@ def list_leases(victims: Iterable[Victim]) -> list[Lease]:
     return [lease for victim in victims for lease in victim.leases]
 
 
+def name_victim(lease: Lease) -> str:
+    """Return the ID of this node's task, claim or allocation, or the instance name of a borrower's."""
+    return lease.component if lease.app == TASK_APP else lease.instance
+
+
 def release_leases(state: ProviderState, leases: Collection[Lease]) -> ProviderState:
     """Return a provider's state without leases that count against it."""
     if not leases:

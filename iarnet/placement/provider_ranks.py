@@ -39,8 +39,12 @@ class Ranking:
     @property
     def closest_rejections(self) -> tuple[ProviderRejection, ...]:
         """The rejections to show: those of the providers that passed the most filters."""
+        return self.list_closest_rejections(MAX_EXPLAINED_PROVIDERS)
+
+    def list_closest_rejections(self, limit: int) -> tuple[ProviderRejection, ...]:
+        """Return the rejections of up to `limit` providers that passed the most filters."""
         closest = sorted(self.rejections, key=lambda r: -_FILTER_POSITIONS.get(r.filter, len(_FILTER_POSITIONS)))
-        return tuple(sorted(closest[:MAX_EXPLAINED_PROVIDERS], key=self.rejections.index))
+        return tuple(sorted(closest[:limit], key=self.rejections.index))
 
     def get_rejecting_filter(self, provider_id: str) -> str:
         """Return the name of the filter that rejected a provider, or ""."""

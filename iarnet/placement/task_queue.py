@@ -31,6 +31,7 @@ class QueueDecision(NamedTuple):
 
     Attributes:
         awaited: The providers that borrowers must leave to it.
+        held: The providers that it keeps later tasks off.
         victims: The leases to preempt for it. For a gang, the first member's decision has them all.
         owners: The peers' providers whose owners are to be asked to preempt for it, in this order.
     """
@@ -41,6 +42,7 @@ class QueueDecision(NamedTuple):
     awaited: frozenset[str] = frozenset()
     victims: tuple[Lease, ...] = ()
     owners: tuple[str, ...] = ()
+    held: frozenset[str] = frozenset()
 
 
 def order_queue(tasks: Sequence[Task]) -> list[Task]:
@@ -163,13 +165,13 @@ class _QueuePlanner:
         task = members[0]
         if (peer := self._snapshot.nominations.get(task.id, "")) in self._peers - self._held:
             self._promised.add(peer)
-            return QueueDecision(task.id, reason=_describe_preemption([peer]), owners=(peer,))
+            return QueueDecision(task.id, reason=_describe_preemption([peer]), owners=(peer,), held=frozenset([peer]))
         if not (plan := self._preemptions.plan(members, demand, {*self._held, *self._list_refusals(task)})):
             return None
         awaited = self._add_siblings(plan.provider_ids)
         self._promised |= awaited
         reason = _describe_preemption(plan.provider_ids)
-        return QueueDecision(task.id, reason=reason, awaited=awaited, victims=plan.victims)
+        return QueueDecision(task.id, reason=reason, awaited=awaited, victims=plan.victims, held=awaited)
 
     def _wait(self, members: Sequence[Task], demand: PlacementDemand, key: tuple[str, int]) -> QueueDecision:
         task, ranking, closed = members[0], self._placer.rank(demand), self._held | self._promised
@@ -184,7 +186,8 @@ class _QueuePlanner:
         self._held |= future
         # An owner cannot know that the rest of a gang will fit elsewhere.
         owners = () if task.gang else tuple(id for id in ranking.suitable if id in self._peers and id not in closed)
-        return QueueDecision(task.id, reason=reason, awaited=future - self._open_to_borrowers, owners=owners)
+        awaited = future - self._open_to_borrowers
+        return QueueDecision(task.id, reason=reason, awaited=awaited, owners=owners, held=future)
 
     def _find_future_providers(self, demand: PlacementDemand, size: int) -> frozenset[str]:
         """Return the providers that a task or a gang can use once the running tasks have ended."""

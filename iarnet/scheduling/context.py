@@ -39,6 +39,10 @@ class PlacementContexts:
         states = await self._store.providers.list_states() if is_complete else ()
         return await self._load(states, active, is_complete=is_complete, omitted_app=app)
 
+    async def load_complete(self, states: Collection[ProviderState], active: Sequence[Task]) -> PlacementContext:
+        """Return the context for placing anything, with all workloads and volumes."""
+        return await self._load(states, active, is_complete=True)
+
     async def _load(
         self, states: Collection[ProviderState], active: Sequence[Task], *, is_complete: bool, omitted_app: str = ""
     ) -> PlacementContext:

@@ -19,6 +19,7 @@ from iarnet.models.control import AppState, ControlEntry
 from iarnet.models.deployment import Deployment, DeploymentFailure, DeploymentProgress, DeploymentStatus
 from iarnet.models.devices import DeviceGrant
 from iarnet.models.domains import AcmeChallenge, Certificate, Domain
+from iarnet.models.explanation import PlacementRecord
 from iarnet.models.host import HostUsage
 from iarnet.models.instance import Instance, InstanceRecord, InstanceSpec
 from iarnet.models.lease import HostPort, Lease
@@ -850,6 +851,18 @@ class PoolRepository(Protocol):
         """Delete a pool. Raises `Conflict` while an unfinished row of the queue names it."""
 
 
+class PlacementRepository(Protocol):
+    """The placement decisions of attempts. `TaskRepository` writes each with its attempt."""
+
+    async def list_for_task(self, task_id: str) -> list[PlacementRecord]:
+        """Return the decisions of a task's latest attempts, newest first."""
+        ...
+
+    async def list_recent(self, kind: TaskKind | None, limit: int) -> list[PlacementRecord]:
+        """Return the newest decisions of one kind or of all, newest first."""
+        ...
+
+
 class TaskTemplateRepository(Protocol):
     """Storage of task templates."""
 
@@ -967,6 +980,10 @@ class Store(Protocol):
     def pools(self) -> PoolRepository:
         """Named sets of nodes and providers."""
         ...
+
+    @property
+    def placements(self) -> PlacementRepository:
+        """The placement decisions of attempts."""
 
     @property
     def task_templates(self) -> TaskTemplateRepository:

@@ -18,6 +18,7 @@ from iarnet.store.instances import SqlInstanceRepository
 from iarnet.store.ledger import SqlResourceLedger
 from iarnet.store.peer_leases import SqlPeerLeaseRepository
 from iarnet.store.peers import SqlPeerRepository
+from iarnet.store.placements import SqlPlacementRepository
 from iarnet.store.pools import SqlPoolRepository
 from iarnet.store.providers import SqlProviderRepository
 from iarnet.store.revisions import SqlRevisionRepository
@@ -52,6 +53,7 @@ class SqlStore:
         self.ledger = SqlResourceLedger(database, clock)
         self.task_templates = SqlTaskTemplateRepository(database)
         self.tasks = SqlTaskRepository(database, clock)
+        self.placements = SqlPlacementRepository(database)
         self.task_logs = SqlTaskLogRepository(database)
         self.task_files = SqlTaskFileRepository(database)
         self.groups = SqlGroupRepository(database)

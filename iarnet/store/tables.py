@@ -26,6 +26,7 @@ from iarnet.models.control import ControlEntry
 from iarnet.models.deployment import DeploymentFailure, DeploymentProgress
 from iarnet.models.devices import DeviceGrant, DeviceNeeds
 from iarnet.models.domains import AcmeChallenge, Certificate, Domain
+from iarnet.models.explanation import PlacementRecord
 from iarnet.models.group import GroupEntry
 from iarnet.models.host import HOST_METRICS
 from iarnet.models.instance import Instance, InstanceSpec
@@ -477,6 +478,17 @@ task_dependencies = Table(
     metadata,
     Column("task_id", Text, ForeignKey("tasks.id", ondelete="CASCADE"), primary_key=True),
     Column("dependency_id", Text, primary_key=True, index=True),
+)
+
+placement_decisions = Table(
+    "placement_decisions",
+    metadata,
+    Column("number", BigInteger().with_variant(Integer, "sqlite"), primary_key=True),
+    Column("task_id", Text, ForeignKey("tasks.id", ondelete="CASCADE"), nullable=False, index=True),
+    Column("attempt", Integer, nullable=False),
+    Column("kind", Text, nullable=False),
+    Column("record", JsonDocument(PlacementRecord), nullable=False),
+    sqlite_autoincrement=True,
 )
 
 task_templates = Table(

@@ -8,6 +8,7 @@ from sqlalchemy import Connection, Text, bindparam, case, delete, func, select, 
 
 from iarnet.errors import AlreadyExists, Conflict, NotFound
 from iarnet.models.devices import DeviceGrant
+from iarnet.models.explanation import MAX_RECORDED_VICTIMS
 from iarnet.models.lease import Lease
 from iarnet.models.preemption import Preemption
 from iarnet.models.provider import ProviderState
@@ -15,11 +16,13 @@ from iarnet.models.task import ACTIVE_STATES, Task, TaskKind, TaskState
 from iarnet.models.task_queue import TaskAssignment
 from iarnet.models.workload import is_task_app
 from iarnet.placement.capacity import allocatable_resources, enforced_resources
+from iarnet.placement.preemption import name_victim
 from iarnet.planning.gang_lifecycle import concerns_gang, settle_gang
 from iarnet.planning.task_lifecycle import begin_attempt, build_task_lease, mark_preempted, skip_task
 from iarnet.store.base import Clock
 from iarnet.store.database import Database
 from iarnet.store.ledger import mark_leases, release_leases, replace_lease_devices, reserve_leases, set_lease_expiry
+from iarnet.store.placements import delete_withdrawn_decision, save_decision
 from iarnet.store.pools import require_pools
 from iarnet.store.statements import delete_rows, select_rows
 from iarnet.store.tables import task_dependencies, tasks
@@ -116,6 +119,7 @@ class SqlTaskRepository:
                 if task and task.active_attempt and task.active_attempt.instance == lease.instance:
                     _save(connection, mark_preempted(task, preemption), notify=False)
             mark_leases(connection, [each.id for each in victims if not is_task_app(each.app)], preemption)
+            _note_victims(connection, preemption.task_id, victims)
 
         await self._database.write_serializable(work)
 
@@ -209,7 +213,7 @@ def _assign(connection: Connection, assignments: Sequence[TaskAssignment], max_a
     if queued[0].needs_slot and connection.execute(_ACTIVE_COUNT).scalar_one() + len(queued) > max_active:
         return False
     gang_providers = tuple(each.provider.info.id for each in assignments) if queued[0].gang else ()
-    for task, (_, provider, devices) in zip(queued, assignments, strict=True):
+    for task, (_, provider, devices, decision) in zip(queued, assignments, strict=True):
         id, quote = provider.info.id, provider.info.attributes.quote(task.spec.resources.to_resources())
         assigned = begin_attempt(task, id, now).update_attempt(
             quote=quote, devices=devices, gang_providers=gang_providers
@@ -217,8 +221,16 @@ def _assign(connection: Connection, assignments: Sequence[TaskAssignment], max_a
         lease, limits = build_task_lease(assigned), {id: allocatable_resources(provider)}
         cpu_limited = [id] if "cpu_millis" in enforced_resources(provider) else []
         (granted,) = reserve_leases(connection, {lease.id: lease}, limits, cpu_limited, now)
-        _save(connection, assigned.update_attempt(devices=granted.devices), notify=True)
+        assigned = assigned.update_attempt(devices=granted.devices).model_copy(update={"victims": ()})
+        _save(connection, assigned, notify=True)
+        save_decision(connection, assigned, decision.model_copy(update={"victims": task.victims}))
     return True
+
+
+def _note_victims(connection: Connection, task_id: str, victims: Sequence[Lease]) -> None:
+    if (task := _find(connection, task_id)) and task.state == "queued":
+        names = tuple(dict.fromkeys((*task.victims, *map(name_victim, victims))))[:MAX_RECORDED_VICTIMS]
+        _save(connection, task.model_copy(update={"victims": names}), notify=False)
 
 
 def _apply_change(connection: Connection, before: Task, after: Task, now: datetime) -> None:
@@ -230,6 +242,7 @@ def _apply_change(connection: Connection, before: Task, after: Task, now: dateti
     _save(connection, after, notify=has_finished and not before.active_attempt)
     if before.active_attempt and not after.active_attempt:
         release_leases(connection, [before.active_attempt.instance])
+        delete_withdrawn_decision(connection, before, after)
     elif (old := before.active_attempt) and (new := after.active_attempt) and old.devices != new.devices:
         replace_lease_devices(connection, new.instance, new.devices)
     _follow_expiry(connection, before, after, now)

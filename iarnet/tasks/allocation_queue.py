@@ -4,8 +4,10 @@ from collections.abc import Collection, Mapping, Sequence
 from datetime import datetime
 
 from iarnet.errors import InsufficientCapacity, NotFound
+from iarnet.models.explanation import PlacementDecision
 from iarnet.models.provider import ProviderState
 from iarnet.models.task import Task
+from iarnet.models.task_queue import TaskAssignment
 from iarnet.placement.allocations import find_member_obstacle
 from iarnet.placement.task_queue import order_queue
 from iarnet.planning.allocation_lifecycle import end_overdue_request, fail_without_allocation, has_expired
@@ -86,7 +88,9 @@ async def _find(tasks: TaskRepository, allocation_id: str) -> Task | None:
 
 async def _assign(tasks: TaskRepository, task: Task, state: ProviderState, max_active: int) -> str:
     """Return why a member cannot start, or "" once it is assigned."""
+    decision = PlacementDecision(reason=f"its allocation {task.spec.allocation} is there")
     try:
-        return "" if await tasks.assign(task.id, state, max_active) else _NO_SLOT
+        is_assigned = await tasks.assign_all([TaskAssignment(task.id, state, decision=decision)], max_active)
+        return "" if is_assigned else _NO_SLOT
     except InsufficientCapacity as error:
         return f"Waiting for capacity: {error.message}"

@@ -15,6 +15,7 @@ from iarnet.models.task import ACTIVE_STATES, WAITING_STATES, Task, TaskNotice
 from iarnet.models.task_queue import ProviderRefusal, QueueSnapshot, TaskAssignment
 from iarnet.models.workload import is_task_app
 from iarnet.placement.capacity import add_reservation, group_by_ledger
+from iarnet.placement.explanations import explain_placements
 from iarnet.placement.task_queue import QueueDecision, plan_dispatch
 from iarnet.planning.node_selection import is_provider_stale
 from iarnet.planning.task_lifecycle import begin_attempt
@@ -192,13 +193,18 @@ class TaskDispatcher:
         tasks, limit = self._store.tasks, snapshot.max_concurrent
         states = {state.info.id: state for state in snapshot.providers}
         waiting = {task.id: task for task in snapshot.queued}
-        chosen = {each.task_id: states[each.provider_id] for each in decisions if each.provider_id}
+        reasons = explain_placements(snapshot, decisions)
+        chosen = {
+            each.task_id: TaskAssignment(each.task_id, states[each.provider_id], decision=reasons[each.task_id])
+            for each in decisions
+            if each.provider_id
+        }
         for task in (waiting[id] for id in chosen if not (waiting[id].gang and waiting[id].index)):
             members = [(waiting[id], chosen[id]) for id in task.gang or [task.id]]
-            if any(state.info.node_id for _, state in members):
+            if any(assignment.provider.info.node_id for _, assignment in members):
                 self._peers.add(members)
                 continue
-            await tasks.assign_all([TaskAssignment(member.id, state) for member, state in members], limit)
+            await tasks.assign_all([assignment for _, assignment in members], limit)
             fault_injection.crash_if_fault_armed("task.assigned")
             if self.turns.heads:  # the next pass gives up the turn
                 self.wake()

@@ -43,26 +43,26 @@ class PeerRequests:
         self._reservations = reservations
         self._max_active = max_active
         self._on_change = on_change
-        self._pending: dict[str, list[Task]] = {}
+        self._pending: dict[str, list[tuple[Task, TaskAssignment]]] = {}
         self._pending_members: dict[str, str] = {}
         self._collisions = 0
         self._running: set[asyncio.Task[None]] = set()
 
-    def add(self, members: Sequence[tuple[Task, ProviderState]]) -> None:
+    def add(self, members: Sequence[tuple[Task, TaskAssignment]]) -> None:
         """Assign a queued task, or the members of a gang by rank, if the owners of their providers agree."""
-        task, provider = members[0]
+        task, provider = members[0][0], members[0][1].provider
         if task.gang:
-            self._pending_members |= {member.id: state.info.id for member, state in members}
+            self._pending_members |= {member.id: each.provider.info.id for member, each in members}
             self._start(self._request_gang(members))
             return
         if (id := provider.info.id) not in self._pending:
             self._pending[id] = []
             self._start(self._request_in_order(provider))
-        self._pending[id].append(task)
+        self._pending[id].append(members[0])
 
     def list_pending(self) -> dict[str, str]:
         """Return the provider's ID for each task that waits for an owner's answer, by task ID."""
-        return {task.id: id for id, tasks in self._pending.items() for task in tasks} | self._pending_members
+        return {task.id: id for id, tasks in self._pending.items() for task, _ in tasks} | self._pending_members
 
     async def aclose(self) -> None:
         """Cancel the requests. Reservations that were not used expire."""
@@ -75,10 +75,10 @@ class PeerRequests:
         info, pending = provider.info, self._pending[provider.info.id]
         try:
             while pending:
-                task = pending[0]
+                task, assignment = pending[0]
                 try:
                     devices = await self._reservations.reserve(info, task)
-                    await self._tasks.assign(task.id, assume_peer_limit(provider), self._max_active, devices)
+                    await self._tasks.assign_all([_confirm(assignment, devices)], self._max_active)
                 except Exception as error:
                     self._add_refusal(info, task, error)
                     return
@@ -88,11 +88,11 @@ class PeerRequests:
             del self._pending[info.id]
             self._on_change()
 
-    async def _request_gang(self, members: Sequence[tuple[Task, ProviderState]]) -> None:
+    async def _request_gang(self, members: Sequence[tuple[Task, TaskAssignment]]) -> None:
         """Reserve for all members and assign them, or release everything (decision 0160)."""
         # Every node asks the owners in the same order, so two gangs mostly meet at the first one.
         remote = sorted(
-            ((task, s.info) for task, s in members if s.info.node_id),
+            ((task, each.provider.info) for task, each in members if each.provider.info.node_id),
             key=lambda each: (each[1].node_id, each[1].remote_id),
         )
         grants: dict[str, tuple[DeviceGrant, ...]] = {}
@@ -105,7 +105,7 @@ class PeerRequests:
                     self._add_refusal(info, task, error, sum(each.id == info.id for _, each in remote[:position]))
                     break
             else:
-                assignments = [TaskAssignment(t.id, assume_peer_limit(s), grants.get(t.id, ())) for t, s in members]
+                assignments = [_confirm(each, grants.get(task.id, ())) for task, each in members]
                 with suppress(InsufficientCapacity):  # a borrower has taken the room of a member on this node
                     if await self._tasks.assign_all(assignments, self._max_active):
                         return
@@ -158,3 +158,8 @@ class PeerRequests:
         started = asyncio.create_task(work)
         self._running.add(started)
         started.add_done_callback(self._running.discard)
+
+
+def _confirm(assignment: TaskAssignment, devices: tuple[DeviceGrant, ...]) -> TaskAssignment:
+    """Return an assignment after the provider's owner has reserved its capacity and these devices."""
+    return assignment._replace(provider=assume_peer_limit(assignment.provider), devices=devices)

@@ -7,7 +7,6 @@ from rich.text import Text
 
 from iarnet.cli.arguments import (
     AppArgument,
-    ComponentArgument,
     ComponentsOption,
     CredentialOption,
     FetchOption,
@@ -204,28 +203,6 @@ def show_plan(
         session.output.print_plan_note(note)
     for effect in found["irreversible_effects"]:
         session.output.print_text(f"irreversible: a rollback would leave {effect['description']}", style="yellow")
-    return None
-
-
-def explain_placement(ctx: typer.Context, app: AppArgument, component: ComponentArgument) -> None:
-    """Explain why a component was placed on its provider."""
-    session = get_session(ctx)
-    found = session.client.get("apps", app, "components", component, "why")
-    if session.output.json:
-        return session.output.print_json(found)
-    chosen = found["assignment"]
-    session.output.print_text(
-        f"{component} is on {_format_providers(chosen)}: {chosen['reason']}  ({found['deployment_id']})"
-    )
-    scores = [
-        (s["provider_id"], f"{s['total']:.3f}", ", ".join(f"{k} {v:.3f}" for k, v in s["parts"].items()))
-        for s in sorted(chosen["scores"], key=lambda s: -s["total"])
-    ]
-    if scores:
-        session.output.print_table(("provider", "score", "score breakdown"), scores)
-    rejections = [(r["provider_id"], r["filter"], r["reason"]) for r in chosen["rejections"]]
-    if rejections:
-        session.output.print_table(("rejected provider", "filter", "reason"), rejections)
     return None
 
 

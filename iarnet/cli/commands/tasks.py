@@ -26,6 +26,7 @@ from iarnet.cli.task_run import (
 from iarnet.cli.task_transfer import save_outputs
 from iarnet.errors import InvalidInput
 from iarnet.models.quantity import format_milli_units, format_size, format_uptime
+from iarnet.models.resources import Resources
 from iarnet.models.task import MAX_LOG_PAGE_LINES, Task, TaskAttempt, TaskSpec
 
 _WORKLOAD_WIDTH = 40
@@ -255,9 +256,14 @@ def _format_name(task: Task) -> str:
 
 def format_limits(spec: TaskSpec) -> str:
     """Return the resources of a spec, as in `cpu 1, memory 256Mi`."""
+    return format_resources(spec.resources.to_resources())
+
+
+def format_resources(resources: Resources) -> str:
+    """Return the amounts that are not zero, as in `cpu 1, memory 256Mi`."""
     amounts = (
         f"{kind.partition('_')[0]} {(format_milli_units if kind.endswith('millis') else format_size)(amount)}"
-        for kind, amount in spec.resources
+        for kind, amount in resources
         if amount
     )
     return ", ".join(amounts)

@@ -158,10 +158,10 @@ async def test_reads_deployments_instances_and_revisions(client: httpx.AsyncClie
 
 
 async def test_why_lists_rejected_providers(client: httpx.AsyncClient) -> None:
-    found = (await client.get(f"{V1}/apps/shop/components/web/why")).json()
-    assert found["assignment"]["provider_id"] == "memory"
-    assert found["assignment"]["rejections"][0]["reason"] == "too little memory"
-    assert (await client.get(f"{V1}/apps/shop/components/db/why")).status_code == 404
+    (found,) = (await client.get(f"{V1}/apps/shop/why")).json()["placements"]
+    assert (found["name"], found["provider_ids"]) == ("web", ["memory"])
+    assert found["rejections"][0]["reason"] == "too little memory"
+    assert (await client.get(f"{V1}/apps/shop/why?component=db")).status_code == 404
 
 
 async def test_returns_build_log(client: httpx.AsyncClient) -> None:
@@ -230,7 +230,7 @@ async def test_missing_instance_does_not_hide_other_logs(client: httpx.AsyncClie
         "apps/absent/logs",
         "apps/absent/settings",
         "apps/shop/logs?component=absent",
-        "apps/shop/components/absent/why",
+        "apps/shop/why?component=absent",
         "deployments/shop.99",
         "deployments/shop.99/plan",
         "providers/absent",
