@@ -105,7 +105,7 @@ class WorkloadOptions:
             "data": self.data or None,
             "labels": parse_key_values(self.labels, "--label", example="gpu=a100"),
         }
-        devices = {"gpu_models": self.gpu_models or None, "counts": _parse_device_counts(self.devices) or None}
+        devices = {"gpu_models": self.gpu_models or None, "counts": parse_device_counts(self.devices) or None}
         # One layer for each group of options.
         return merge_fields(
             {"name": self.name, "priority": self.priority, "preemptible": self.preemptible, "placement": placement},
@@ -137,7 +137,8 @@ def expand_workload_options(command: Callable[..., None]) -> Callable[..., None]
     return run_command
 
 
-def _parse_device_counts(options: list[str] | None) -> dict[str, int]:
+def parse_device_counts(options: list[str] | None) -> dict[str, int]:
+    """Convert the values of `--device` to counts by kind. Raises `InvalidInput`."""
     counts = parse_key_values(options, "--device", example="fpga=1")
     if "gpu" in counts:
         raise InvalidInput("--device is for other kinds than gpu.", where="--device", hint="Pass --gpus N.")

@@ -2,7 +2,7 @@
 
 from iarnet.errors import InsufficientCapacity
 from iarnet.models.claim_state import ClaimState
-from iarnet.models.devices import DeviceNeeds
+from iarnet.models.devices import GPU, WHOLE_DEVICE_MILLIS, DeviceNeeds
 from iarnet.models.provider import ProviderState
 from iarnet.models.quantity import format_milli_units, format_size
 from iarnet.models.resources import Resources
@@ -19,9 +19,23 @@ def find_member_obstacle(spec: TaskSpec, state: ProviderState, claim: ClaimState
     return rejection.reason if rejection else ""
 
 
-def require_member_fit(spec: TaskSpec, allocation: Task, state: ProviderState | None) -> None:
+def describe_lost_device(allocation: Task, state: ProviderState) -> str:
+    """Return what is wrong with one of an assigned allocation's devices, or ""."""
+    inventory = {device.id: device for device in state.capacity.devices}
+    for id in (grant.device_id for grant in allocation.attempts[-1].devices):
+        if id not in inventory:
+            return f"Device {id} has disappeared from {state.info.id}."
+        if not inventory[id].is_healthy:
+            return f"Device {id} of {state.info.id} is unhealthy: {inventory[id].problem.removesuffix('.')}."
+    return ""
+
+
+def require_member_fit(
+    spec: TaskSpec, allocation: Task, state: ProviderState | None, claim: ClaimState | None
+) -> None:
     """Raise `InsufficientCapacity` if a member could not run even alone. `state` is the allocation's provider."""
-    hint, held = "Change the task, or request another allocation.", allocation.spec
+    subject, held = "claim" if claim else "task", allocation.spec
+    hint = f"Change the {subject}, or request another allocation."
     shortages = [
         f"{kind.partition('_')[0]} {_format(kind, needed)} requested, {_format(kind, total)} allocated"
         for kind, needed in spec.resources
@@ -32,15 +46,15 @@ def require_member_fit(spec: TaskSpec, allocation: Task, state: ProviderState | 
         if needed > held.devices.counts.get(kind, 0)
     ]
     if state and allocation.active_attempt:
-        granted = {grant.device_id for grant in allocation.active_attempt.devices if grant.kind == "gpu"}
+        granted = {grant.device_id for grant in allocation.active_attempt.devices if grant.kind == GPU}
         gpus = [device for device in state.capacity.devices if device.id in granted]
-        if gpus and 1000 * sum(map(spec.devices.accepts_gpu, gpus)) < spec.resources.gpu_millis:
+        if gpus and WHOLE_DEVICE_MILLIS * sum(map(spec.devices.accepts_gpu, gpus)) < spec.resources.gpu_millis:
             shortages.append("too few of its GPUs have the required model and memory")
     if shortages:
-        message = f"The task does not fit into allocation {allocation.id}: {'; '.join(shortages)}."
+        message = f"The {subject} does not fit into allocation {allocation.id}: {'; '.join(shortages)}."
         raise InsufficientCapacity(message, where="resources", hint=hint)
-    if state and (obstacle := find_member_obstacle(spec, state.model_copy(update={"status": "active"}))):
-        message = f"The task cannot run on {state.info.id}, where allocation {allocation.id} is: {obstacle}."
+    if state and (obstacle := find_member_obstacle(spec, state.model_copy(update={"status": "active"}), claim)):
+        message = f"The {subject} cannot run on {state.info.id}, where allocation {allocation.id} is: {obstacle}."
         raise InsufficientCapacity(message, where="allocation", hint=hint)
 
 

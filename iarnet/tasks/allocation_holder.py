@@ -14,6 +14,7 @@ from iarnet.errors import IarnetError, InsufficientCapacity, NotFound, ProviderU
 from iarnet.models.provider import ProviderInfo, ProviderState
 from iarnet.models.quantity import format_uptime
 from iarnet.models.task import Task
+from iarnet.placement.allocations import describe_lost_device
 from iarnet.planning import allocation_lifecycle as lifecycle
 from iarnet.providers.base import Providers
 from iarnet.store.base import Clock, Store
@@ -57,6 +58,7 @@ class AllocationHolder:
                     is_unused = allocation.state == "starting"
                     is_lost = isinstance(error, InsufficientCapacity) or is_unused
                     if is_lost or time.monotonic() - failing_since >= _OUTAGE_LIMIT_S:
+                        await self._release_at_owner(allocation)
                         self.dispatcher.pause_provider(provider_id, error.message)
                         return await self._requeue(allocation, error.message)
                     await self._report_outage(allocation, error)
@@ -101,6 +103,9 @@ class AllocationHolder:
         if state is None or state.status == "unreachable":
             id = allocation.attempts[-1].provider_id
             raise ProviderUnavailable(f"Provider {id} is unreachable.", where=id)
+        # The inventory may be older than a new grant, so this counts as an outage, which has to last.
+        if allocation.state == "running" and (problem := describe_lost_device(allocation, state)):
+            raise ProviderUnavailable(problem, where=state.info.id)
         return state.info
 
     async def _find_state(self, allocation: Task) -> ProviderState | None:

@@ -7,6 +7,7 @@ from datetime import timedelta
 
 from iarnet.errors import Conflict, NotFound, ProviderUnavailable
 from iarnet.models.allocation import AllocationTerms
+from iarnet.models.claim_state import ClaimState
 from iarnet.models.hashing import compute_hash
 from iarnet.models.provider import ProviderState
 from iarnet.models.task import Task, TaskSpec
@@ -80,16 +81,15 @@ class AllocationService:
             raise Conflict(message, where=allocation_id, hint=f"See `iarnet allocations show {allocation_id}`.")
         return renewed
 
-    async def check_member(self, spec: TaskSpec, states: list[ProviderState]) -> None:
+    async def check_member(self, spec: TaskSpec, states: list[ProviderState], claim: ClaimState | None) -> None:
         """Check a spec that names an allocation. Raises `Conflict` if that has ended, or `InsufficientCapacity`."""
         allocation = await self.get(spec.allocation or "")
         if (status := lifecycle.derive_status(allocation, self.clock())) not in ("pending", "active"):
             message = f"Allocation {allocation.id} has ended as {status}."
             raise Conflict(message, where="allocation", hint="Request one with `iarnet allocations create`.")
         attempt = allocation.active_attempt
-        require_member_fit(
-            spec, allocation, next((s for s in states if attempt and s.info.id == attempt.provider_id), None)
-        )
+        state = next((each for each in states if attempt and each.info.id == attempt.provider_id), None)
+        require_member_fit(spec, allocation, state, claim)
 
     async def _wait(self, allocation_id: str, is_reached: Callable[[Task], bool], timeout_s: float) -> Task:
         loop, pause = asyncio.get_running_loop(), _MIN_POLL_S

@@ -86,7 +86,7 @@ class TaskService:
                 if spec.placement.group:
                     await self.store.groups.require_membership(spec.placement.group)
                 if spec.allocation:
-                    await self.allocations.check_member(spec, states)
+                    await self.allocations.check_member(spec, states, tasks[0].claim)
                 else:
                     require_possible_fit(spec, states, tasks[0].kind, tasks[0].claim)
             await self.files.check_inputs(tasks)

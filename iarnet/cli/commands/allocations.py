@@ -10,9 +10,11 @@ import typer
 
 from iarnet.cli.arguments import DetachOption, parse_key_values
 from iarnet.cli.output import colorize_status, to_single_line
+from iarnet.cli.placement_options import require_policy, require_price
 from iarnet.cli.session import CliSession, get_session
 from iarnet.cli.task_fields import merge_fields, parse_quantity
 from iarnet.cli.task_run import IdempotencyKeyOption
+from iarnet.cli.workload_options import parse_device_counts
 from iarnet.errors import Conflict, InsufficientCapacity, InvalidInput
 from iarnet.models.quantity import format_size, parse_duration
 from iarnet.models.resources import MIB
@@ -94,6 +96,7 @@ def create_allocation(
         _Texts, typer.Option("--label", metavar="KEY=VALUE", help="Use a provider with this label. Repeatable.")
     ] = None,
     policy: Annotated[_Text, typer.Option(metavar="NAME", help="Placement policy. Defaults to the node's.")] = None,
+    max_price: Annotated[float | None, typer.Option(metavar="PRICE", help="Most to pay per hour.")] = None,
     idempotency_key: IdempotencyKeyOption = None,
     detach: DetachOption = False,
 ) -> None:
@@ -109,19 +112,25 @@ def create_allocation(
         "gpus": _parse_amount("gpu", gpus, "--gpus") or None,
         "gpu_memory_mb": _parse_amount("memory", gpu_memory, "--gpu-memory"),
         "gpu_models": gpu_models,
-        "devices": _parse_device_counts(devices),
+        "devices": parse_device_counts(devices),
         "preferred_models": models,
     }
-    placement = {"providers": providers, "pool": pool, "group": group, "regions": regions, "policy": policy}
+    placement = {
+        "providers": providers,
+        "pool": pool,
+        "group": group,
+        "regions": regions,
+        "labels": parse_key_values(labels, "--label", example="disk=ssd"),
+        "policy": None if policy is None else require_policy(policy, "--policy"),
+        "max_price": None if max_price is None else require_price(max_price),
+    }
     body = merge_fields(
         {"request_id": idempotency_key, "name": name, "task_type": task_type, "priority": priority},
-        {"preemptible": preemptible},
         {
             "timeout_secs": _parse_seconds(timeout, "--timeout"),
             "duration_secs": _parse_seconds(duration, "--duration"),
         },
-        {"required_resources": needs, "placement": placement},
-        {"placement": {"labels": parse_key_values(labels, "--label", example="disk=ssd")}},
+        {"required_resources": needs, "placement": placement, "preemptible": preemptible},
     )
     allocation = session.client.post("allocations", body=body)
     _print_allocation(session, allocation if detach else _wait_until_active(session, allocation))
@@ -174,13 +183,6 @@ def _parse_seconds(text: str | None, option: str) -> float | None:
         return None if text is None else parse_duration(text)
     except ValueError as error:
         raise InvalidInput(f"{option} {error}.", where=option, hint="Use a duration such as 90s or 2h.") from None
-
-
-def _parse_device_counts(texts: list[str] | None) -> dict[str, int]:
-    counts = parse_key_values(texts, "--device", example="fpga=1")
-    if not all(re.fullmatch("[0-9]{1,9}", count) for count in counts.values()):
-        raise InvalidInput("A device count must be a whole number.", where="--device", hint="For example: fpga=1.")
-    return {kind: int(count) for kind, count in counts.items()}
 
 
 def _wait_until_active(session: CliSession, allocation: dict[str, Any]) -> dict[str, Any]:

@@ -6,9 +6,11 @@ import pytest
 
 from iarnet.errors import Conflict, InsufficientCapacity
 from iarnet.models.allocation import AllocationTerms
+from iarnet.models.devices import Device
 from iarnet.models.provider import ProviderState
 from iarnet.models.resources import MIB, Resources
 from iarnet.models.task import Task, TaskResources, TaskSpec
+from iarnet.placement.allocations import describe_lost_device
 from iarnet.planning import allocation_lifecycle as lifecycle
 from iarnet.planning.task_lifecycle import decide_attempt, end_attempt
 from iarnet.store.sql import SqlStore
@@ -116,3 +118,22 @@ async def test_request_times_out_with_the_reason_and_advice(store: SqlStore, clo
     ended = await store.tasks.get(allocation.id)
     assert lifecycle.derive_status(ended, clock.now) == "timed_out"
     assert ("p is full" in ended.error.message, "Request less" in ended.error.hint) == (True, True)
+
+
+async def test_members_get_only_the_devices_of_their_allocation(store: SqlStore, clock: ManualClock) -> None:
+    total = PROVIDER.capacity.total.model_copy(update={"gpu_millis": 2000})
+    devices = (Device(id="gpu0"), Device(id="gpu1"))
+    capacity = PROVIDER.capacity.model_copy(update={"total": total, "devices": devices})
+    provider = PROVIDER.model_copy(update={"capacity": capacity})
+    await store.providers.save_state(provider)
+    allocation = await grant(store, clock, await request(store, clock, gpu_millis=1000), provider)
+    half = TaskSpec(image="busybox", resources=TaskResources(cpu_millis=10, memory_bytes=8 * MIB, gpu_millis=500))
+    member = half.model_copy(update={"allocation": allocation.id, "count": 3})
+    outsider, *_ = await store.tasks.submit(build_tasks(half, member))
+    assert await store.tasks.assign(outsider.id, provider, 10)
+
+    tasks = await dispatch_members(store, clock, provider)
+    granted = [[grant.device_id for attempt in task.attempts for grant in attempt.devices] for task in tasks]
+    assert granted == [["gpu1"], ["gpu0"], ["gpu0"], []]
+    assert describe_lost_device(allocation, provider) == ""
+    assert "gpu0 has disappeared" in describe_lost_device(allocation, PROVIDER)

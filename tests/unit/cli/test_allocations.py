@@ -22,11 +22,11 @@ def refuse(call: Call, command: str) -> str:
 
 
 def test_request_is_idempotent_and_bounds_its_members_until_it_is_released(call: Call) -> None:
-    create = "allocations create -d -m 64Mi --cpu 2 --prefer-model llama --task-type inference --idempotency-key k"
+    create = "allocations create -d -m 64Mi --cpu 1.25 --prefer-model llama --task-type inference --idempotency-key k"
     allocation = run(call, f"{create} --duration 2h")
     id, held = allocation["allocation_id"], allocation["allocated_resources"]
     assert (allocation["status"], allocation["duration_secs"]) == ("pending", 7200)
-    assert (held["cpu_cores"], held["memory_mb"], allocation["placement"]["data"]) == (2, 64, ["llama"])
+    assert (held["cpu_cores"], held["memory_mb"], allocation["placement"]["data"]) == (1.25, 64, ["llama"])
     assert run(call, f"{create} --duration 2h")["allocation_id"] == id
     assert "different submission" in refuse(call, f"{create} --duration 3h")
     assert run(call, "tasks ls")["tasks"] == []
@@ -34,6 +34,7 @@ def test_request_is_idempotent_and_bounds_its_members_until_it_is_released(call:
     assert "memory 256Mi requested, 64Mi allocated" in refuse(call, f"run -d --allocation {id} busybox")
     assert "placement does not apply" in refuse(call, f"run -d --allocation {id} --region far busybox")
     (member,) = run(call, f"run -d -m 64Mi --allocation {id} busybox")["tasks"]
+    assert "claim does not fit" in refuse(call, f"claims create -d --allocation {id} busybox")
     assert member["id"] in call("allocations", "show", id).stdout
     assert "not found" in refuse(call, f"allocations release {member['id']}")
     assert "is pending" in refuse(call, f"allocations renew {id}")
