@@ -55,7 +55,7 @@ def _drop_impossible_prefix(tasks: list[Task], providers: Sequence[ProviderState
         if position and task.spec == tasks[position - 1].spec:  # the elements of an array
             continue
         try:
-            require_possible_fit(task.spec, providers)
+            require_possible_fit(task.spec, providers, task.kind, task.claim)
         except InsufficientCapacity:
             continue
         return tasks[position:]
