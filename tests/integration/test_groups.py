@@ -262,6 +262,7 @@ async def test_work_starts_although_a_live_leader_does_not_answer(add_node: AddN
     assert (bob.describe()[0], bob.groups.get("lab").is_ordered) == ("ann", False)
 
 
+@pytest.mark.slow
 async def test_departure_reaches_a_member_that_missed_it(add_node: AddNode) -> None:
     ann, bob = await form_group(add_node, "ann", "bob")
     await lend_engine(ann, bob, tasks=1)
