@@ -6,8 +6,8 @@ from fastapi import APIRouter, Body, Query
 
 from api.deps import ContextDep
 from api.errors import error_responses
-from api.permissions import require
-from api.routes.tasks import TasksDep
+from api.permissions import PrincipalDep, require
+from api.routes.tasks import TasksDep, authorize_specs
 from api.views.placements import explain_app, explain_task, list_placements
 from api.views.simulation import simulate_scenario
 from iarnet.errors import AlreadyExists, Conflict, NotFound
@@ -81,7 +81,11 @@ async def get_app_explanation(
     dependencies=[require("placement.simulate", "node"), _READ_TASKS, _READ_APPS],
 )
 async def simulate(
-    scenario: Annotated[Scenario, Body(examples=[{"lose": ["rack-2"]}])], context: ContextDep, tasks: TasksDep
+    scenario: Annotated[Scenario, Body(examples=[{"lose": ["rack-2"]}])],
+    context: ContextDep,
+    tasks: TasksDep,
+    principal: PrincipalDep,
 ) -> SimulationResult:
     """Run the scheduler on an edited copy of the present state. Nothing is changed or stored."""
+    authorize_specs(principal, scenario.tasks)
     return await simulate_scenario(context, tasks, scenario)

@@ -7,6 +7,7 @@ and the providers only.
 from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from datetime import datetime
+from itertools import groupby
 
 from iarnet.errors import InsufficientCapacity
 from iarnet.models.lease import Lease
@@ -121,14 +122,14 @@ class QueueSimulation:
 
     def submit(self, tasks: Sequence[Task]) -> None:
         """Queue hypothetical tasks. If one can never fit, it is reported as refused."""
-        states = [*self._providers.states.values()]
-        for task in tasks:
+        for spec, array in groupby(tasks, key=lambda task: task.spec):
+            elements = list(array)
             try:
-                require_possible_fit(task.spec, states)
+                require_possible_fit(spec, [*self._providers.states.values()])
             except InsufficientCapacity as error:
-                self._others.append(self._describe(task, "refused", error.message))
+                self._others += (self._describe(task, "refused", error.message) for task in elements)
             else:
-                self._tasks[task.id] = task
+                self._tasks |= {task.id: task for task in elements}
 
     def run(self) -> None:
         """Repeat passes until one neither starts nor preempts anything."""
@@ -205,9 +206,12 @@ class QueueSimulation:
         if not is_task_app(lease.app):
             self._end_borrowed(self._borrowed[lease.id], cause, preemptor.id)
             return
-        self._causes[lease.component], self._preemptors[lease.component] = cause, preemptor.id
+        victim, before = self._tasks[lease.component], self._before.get(lease.component)
+        self._causes.setdefault(victim.id, cause)
+        if before and before.active_attempt == victim.active_attempt:  # not an attempt of the simulation
+            self._preemptors[victim.id] = preemptor.id
         preemption = Preemption(task_id=preemptor.id, node="", priority=preemptor.spec.priority, time=self._now)
-        self._tasks[lease.component] = lifecycle.mark_preempted(self._tasks[lease.component], preemption)
+        self._tasks[victim.id] = lifecycle.mark_preempted(victim, preemption)
 
     def _end_borrowed(self, lease: Lease, cause: str, preemptor_id: str = "") -> None:
         self._providers.release(omit_storage(self._borrowed.pop(lease.id)))

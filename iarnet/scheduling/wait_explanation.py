@@ -30,17 +30,18 @@ def explain_wait(snapshot: QueueSnapshot, task: Task) -> WaitExplanation:
         return _explain_unplanned(snapshot, task)
     decisions, replay = plan_dispatch(snapshot), PassReplay(snapshot)
     position = next(n for n, decision in enumerate(decisions) if decision.task_id == task.id)
-    for earlier in decisions[:position]:
+    # The members of a gang are decided together, with the first one.
+    first = next(n for n, decision in enumerate(decisions) if decision.task_id in (task.gang or [task.id]))
+    for earlier in decisions[:first]:
         replay.apply(earlier)
     decision, ranking = decisions[position], replay.rank(task)
-    is_starting = decision.provider_id or task.victims or decision.victims or task.id in snapshot.nominations
     return WaitExplanation(
         reason=decision.reason or f"It fits on {decision.provider_id}, and is about to be assigned.",
         position=position + 1,
         queue_length=len(decisions),
         ahead=tuple(_describe_entry(queued[each.task_id]) for each in decisions[: min(position, _MAX_AHEAD)]),
         rejections=ranking.closest_rejections,
-        remedies=() if is_starting else _list_remedies(snapshot, task, replay, ranking),
+        remedies=() if _is_starting(snapshot, decisions[first]) else _list_remedies(snapshot, task, replay, ranking),
     )
 
 
@@ -57,6 +58,13 @@ def _explain_unplanned(snapshot: QueueSnapshot, task: Task) -> WaitExplanation:
         return WaitExplanation(reason=task.message or "Waiting for its allocation.", remedies=(remedy,))
     asked = next((each.attempts[-1].provider_id for each in snapshot.active if each.id == task.id), "")
     return WaitExplanation(reason=f"Waiting for the owner of {asked} to answer." if asked else task.message)
+
+
+def _is_starting(snapshot: QueueSnapshot, decision: QueueDecision) -> bool:
+    """Return whether a task has a provider, or is getting room by preemption."""
+    marks = (*(task.attempts[-1].preemption for task in snapshot.active), *(e.preemption for e in snapshot.borrowed))
+    preemptors = {*snapshot.nominations, *(mark.task_id for mark in marks if mark)}
+    return bool(decision.provider_id or decision.victims or decision.task_id in preemptors)
 
 
 def _describe_entry(task: Task) -> QueueEntry:

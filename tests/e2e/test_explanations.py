@@ -1,6 +1,5 @@
 """`iarnet why` and `iarnet simulate` on a real node."""
 
-import json
 from pathlib import Path
 
 import pytest
@@ -21,7 +20,7 @@ def test_why_and_simulate_describe_what_the_node_does(tmp_path: Path, docker_url
     with run_node(tmp_path / "node", docker_url, **configure_gpus(tmp_path / "devices", 2)) as node:
         source = application(tmp_path / "repository", worker("db", volumes="['data:/data']"))
         node.ok("deploy", source.url, "--name", "explained")
-        assert "db is on local-docker" in node.ok("why", "explained").out
+        assert "db was placed on local-docker" in node.ok("why", "explained").out
 
         (holder,) = submit(node, describe_script(_WAIT, resources=one_gpu))
         wait_for_output(node, holder, "ready")
@@ -34,7 +33,7 @@ def test_why_and_simulate_describe_what_the_node_does(tmp_path: Path, docker_url
         assert all(text in waiting for text in ("number 1 of 1", "gpu 2 requested", f"preempting {holder}")), waiting
 
         spare = "id=spare,cpu=4,memory=1Gi,gpus=2"
-        loss = json.loads(node.ok("simulate", "--json", "--lose", "local-docker", "--add", spare).out)
+        loss = node.ok("simulate", "--json", "--lose", "local-docker", "--add", spare).json
         fates = {each["id"]: (each["outcome"], each["target"]) for each in loss["workloads"]}
         assert fates == {"explained": ("waits", ""), holder: ("lost", ""), waiter: ("starts", "spare")}
         assert [volume["key"] for volume in loss["lost_volumes"]] == ["db/data"]

@@ -75,7 +75,7 @@ def _print_app(output: ConsoleOutput, found: AppExplanation) -> None:
         if position or failure:
             output.print_text("")
         providers = ", ".join(record.provider_ids)
-        output.print_text(f"{record.name} is on {providers}: {record.reason}  ({record.deployment_id})")
+        output.print_text(f"{record.name} was placed on {providers}: {record.reason}  ({record.deployment_id})")
         _print_decision(output, record)
 
 

@@ -16,7 +16,7 @@ def test_why_explains_a_queued_task_and_a_whole_application(call: Call) -> None:
     finally:
         call("tasks", "stop", "--detach", id)
     assert "no placement is stored" in call("why", id).stdout
-    assert "web is on memory: most capacity" in call("why", "shop").stdout
+    assert "web was placed on memory: most capacity" in call("why", "shop").stdout
 
 
 def test_simulate_turns_its_options_into_a_scenario(call: Call) -> None:

@@ -112,6 +112,15 @@ async def test_waiting_work_is_told_its_position_each_reason_and_what_would_help
     assert (third.position, large in third.remedies[0]) == (None, True)
 
 
+async def test_gang_that_is_preempting_needs_no_remedy(queue: QueueHarness) -> None:
+    await queue.add_provider("only", 2)
+    await queue.submit(describe_task(2))
+    await queue.settle()
+    for member in await queue.submit(describe_task(count=2, gang=True, priority=1)):
+        waiting = await explain_wait(queue, member)
+        assert ("preempt" in waiting.reason.lower(), waiting.remedies) == (True, ())
+
+
 async def test_waiting_work_is_told_of_an_unreachable_provider(queue: QueueHarness) -> None:
     await queue.add_provider("only", 4)
     await queue.lose("only")

@@ -98,7 +98,7 @@ def observe(before: Task | None, after: Task) -> Fate | None:
     old, new = before.active_attempt if before else None, after.active_attempt
     if (before and before.is_finished) or (old and new and old.number == new.number):
         return None
-    is_preempted = any(each.preemption for each in after.attempts if old and each.number >= old.number)
+    is_preempted = any(each.preemption for each in after.attempts if old and each.number == old.number)
     if new is None:
         return Fate("lost" if after.is_finished else "waits", is_preempted=is_preempted)
     devices = tuple((grant.device_id, grant.millis) for grant in new.devices)
