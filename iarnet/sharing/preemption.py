@@ -14,7 +14,6 @@ from iarnet.models.sharing import PeerLease, SharingPolicy
 from iarnet.models.workload import is_task_app
 from iarnet.placement.filters import filter_by_resources
 from iarnet.placement.preemption import Victim, list_leases, omit_storage, release_leases, select_victims
-from iarnet.runtime import fault_injection
 from iarnet.sharing.accounting import PeerAccounting
 from iarnet.sharing.partitions import Partitions
 from iarnet.store.base import Clock, Store
@@ -53,7 +52,6 @@ class PeerPreemption:
                     task_id=task_id, node=lease.origin_name, priority=entry.priority, time=self._clock()
                 )
                 await self._store.tasks.preempt(chosen, preemption)
-                fault_injection.crash_if_fault_armed("task.preempted")
                 log.info("preempting", task=entry.id, victims=[each.id for each in chosen])
         await self.stop_victims()
         return True
