@@ -9,7 +9,7 @@ export type Schemas = components["schemas"];
 
 /** The routes that change nothing, and use POST only because they take a body. */
 const READ_ONLY_POSTS =
-  /^\/api\/v1\/(connection-tests|refs|replay|task-templates\/[^/]+\/render|apps\/[^/]+\/(draft|export|plan))$/;
+  /^\/api\/v1\/(connection-tests|refs|replay|simulations|task-templates\/[^/]+\/render|apps\/[^/]+\/(draft|export|plan))$/;
 
 /**
  * Send a request with the token. A rejected token signs the user out.

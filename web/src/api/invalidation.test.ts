@@ -22,6 +22,16 @@ test("a change of a task affects that task and the lists of tasks", () => {
   expect(keys.filter((key) => isAffected(key, { changes: [{ kind: "task", name: "a1" }] }))).toEqual(keys.slice(0, 2));
 });
 
+test("a list that shows several kinds of subject follows each of them", () => {
+  const kinds = ["app", "provider", "peer", "group", "pool", "task"] as const;
+  const listKinds = (list: string) => kinds.filter((kind) => isAffected([list], { changes: [{ kind, name: "a" }] }));
+  expect(["pools", "groups", "placements"].map(listKinds)).toEqual([
+    ["provider", "pool"],
+    ["peer", "group"],
+    ["app", "task"],
+  ]);
+});
+
 test("changes during a request neither cancel it nor get lost", async () => {
   const client = new QueryClient();
   const invalidate = createInvalidator(client);

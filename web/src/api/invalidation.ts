@@ -3,17 +3,26 @@ import type { Query, QueryClient, QueryKey } from "@tanstack/react-query";
 /** A message of `WS /api/v1/changes`. OpenAPI cannot describe WebSocket messages. */
 export interface ChangeMessage {
   reset?: boolean;
-  changes?: { kind: "app" | "provider" | "peer" | "task" | "task_template"; name: string }[];
+  changes?: { kind: keyof typeof LIST_KEYS; name: string }[];
 }
 
-const LIVE_KEYS: readonly unknown[] = ["node", "apps", "app", "providers", "peers", "tasks", "task", "task-templates"];
-const LIST_KEYS = { app: "apps", provider: "providers", peer: "peers", task: "tasks", task_template: "task-templates" };
+/** The lists that each kind of subject affects. A pool shows its providers' capacity, and a group its peers' status. */
+const LIST_KEYS = {
+  app: ["apps", "placements"],
+  provider: ["providers", "pools"],
+  peer: ["peers", "groups"],
+  group: ["groups"],
+  pool: ["pools"],
+  task: ["tasks", "placements"],
+  task_template: ["task-templates"],
+};
+const LIVE_KEYS: readonly unknown[] = ["node", "app", "task", ...Object.values(LIST_KEYS).flat()];
 
 /** Return whether a message makes the query with this key stale. */
 export function isAffected(key: QueryKey, message: ChangeMessage): boolean {
   if (message.reset) return LIVE_KEYS.includes(key[0]);
   return (message.changes ?? []).some(
-    ({ kind, name }) => key[0] === LIST_KEYS[kind] || (key[0] === kind && key[1] === name),
+    ({ kind, name }) => LIST_KEYS[kind]?.includes(key[0] as string) || (key[0] === kind && key[1] === name),
   );
 }
 

@@ -407,6 +407,74 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/gpu-claims": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List GPU claims
+         * @description Return the newest 1,000 claims, newest first.
+         */
+        get: operations["compatListGpuClaims"];
+        put?: never;
+        /**
+         * Create a GPU claim
+         * @description Store a claim in the phase `Pending`. One that can never fit is refused.
+         */
+        post: operations["compatCreateGpuClaim"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/gpu-claims/{claim_id}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Get a GPU claim
+         * @description Return a claim with its status.
+         */
+        get: operations["compatGetGpuClaim"];
+        put?: never;
+        post?: never;
+        /**
+         * Delete a GPU claim
+         * @description Release a claim, wait for it, and delete it. If it has not ended 30 s after its grace period: 409.
+         */
+        delete: operations["compatDeleteGpuClaim"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/containers": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Start a container on this node
+         * @description Create a claim on this node's own engine, and respond once it runs. It does not wait for capacity.
+         */
+        post: operations["compatCreateContainer"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/communication/endpoints": {
         parameters: {
             query?: never;
@@ -1256,26 +1324,6 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
-    "/api/v1/apps/{app}/components/{component}/why": {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        /**
-         * Explain a placement
-         * @description Return a component's latest placement, with each provider's score or reason for rejection.
-         */
-        get: operations["getWhy"];
-        put?: never;
-        post?: never;
-        delete?: never;
-        options?: never;
-        head?: never;
-        patch?: never;
-        trace?: never;
-    };
     "/api/v1/apps/{app}/components/{component}/exec": {
         parameters: {
             query?: never;
@@ -1690,7 +1738,7 @@ export interface paths {
         head?: never;
         /**
          * Edit a provider
-         * @description Change a registered provider's name, description, location, labels or credentials, without restarting it.
+         * @description Change a registered provider's details, labels, attributes or credentials, without restarting it.
          */
         patch: operations["editProvider"];
         trace?: never;
@@ -2302,6 +2350,362 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/v1/groups": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List groups
+         * @description Return the groups that this node has joined or is invited to, ordered by name.
+         */
+        get: operations["listGroups"];
+        put?: never;
+        /**
+         * Create a group
+         * @description Create a group with this node as its first member and leader. The node must be a member of a network.
+         */
+        post: operations["createGroup"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/groups/{group}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Get a group
+         * @description Return a group by its ID or name, with its members, its leader and its queue.
+         */
+        get: operations["getGroup"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/groups/{group}/members": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List the members of a group
+         * @description Return the members in the order in which they succeed a failed leader.
+         */
+        get: operations["listGroupMembers"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/groups/{group}/invitations": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Invite a node to a group
+         * @description Send an invitation to a running member of the network. It lasts seven days, and reserves no seat.
+         */
+        post: operations["inviteToGroup"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/groups/{group}/membership": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        /**
+         * Join a group
+         * @description Accept an invitation. The group's leader must be reachable, and refuses the node if the group is full.
+         */
+        put: operations["joinGroup"];
+        post?: never;
+        /**
+         * Leave a group
+         * @description Leave a group, or decline an invitation.
+         *
+         *     This node's work for the group is stopped. The other members move their work for it off this node's providers.
+         */
+        delete: operations["leaveGroup"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/pools": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List pools
+         * @description Return all pools with their summed capacity, ordered by name.
+         */
+        get: operations["listPools"];
+        put?: never;
+        /**
+         * Create a pool
+         * @description Create a pool from nodes and providers that this node knows.
+         */
+        post: operations["createPool"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/pools/{pool}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Get a pool
+         * @description Return a pool with its providers and their summed capacity.
+         */
+        get: operations["getPool"];
+        /**
+         * Change a pool
+         * @description Replace a pool's description and members. What already runs is not moved.
+         */
+        put: operations["updatePool"];
+        post?: never;
+        /**
+         * Delete a pool
+         * @description Delete a pool, unless an application or an unfinished task, claim or allocation names it.
+         */
+        delete: operations["deletePool"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/allocations": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List allocations
+         * @description Return allocations, newest first. Those that have ended are kept for `tasks.retention`.
+         */
+        get: operations["listAllocations"];
+        put?: never;
+        /**
+         * Request an allocation
+         * @description Queue a request for capacity. One that can never fit is refused.
+         */
+        post: operations["requestAllocation"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/allocations/{allocation_id}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Get an allocation
+         * @description Return an allocation with its node, status and expiry.
+         */
+        get: operations["getAllocation"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/allocations/{allocation_id}/renew": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Renew an allocation
+         * @description Set the expiry of an active allocation. A peer grants at most its `sharing.max_allocation_s` at a time.
+         */
+        post: operations["renewAllocation"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/allocations/{allocation_id}/release": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Release an allocation
+         * @description Give the capacity back, and wait up to 20 s for that. Running members continue, and waiting ones fail.
+         */
+        post: operations["releaseAllocation"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/scheduler": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Get the placement policy
+         * @description Return the node's placement policy, and all that can be selected.
+         */
+        get: operations["getScheduler"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/scheduler/policy": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        /**
+         * Set the placement policy
+         * @description Use a policy for all further placements of this node, also after a restart. Nothing that runs is moved.
+         */
+        put: operations["setSchedulerPolicy"];
+        post?: never;
+        /**
+         * Reset the placement policy
+         * @description Return to the policy of the setting `scheduler.policy`.
+         */
+        delete: operations["resetSchedulerPolicy"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/balancing-strategy": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Get the balancing strategy
+         * @description Return the node's placement policy.
+         */
+        get: operations["compatGetBalancingStrategy"];
+        /**
+         * Set the balancing strategy
+         * @description Set the node's placement policy.
+         */
+        put: operations["compatSetBalancingStrategy"];
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/gpus": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List GPUs and other devices
+         * @description Return the devices of this node and its peers, with their health, their free share and what holds them.
+         *
+         *     Changes are announced as changes of their providers.
+         */
+        get: operations["listGpus"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/status": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Get the state of this node and its GPUs
+         * @description Return this node's load and its GPUs, as last measured.
+         */
+        get: operations["compatAgentStatus"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/v1/task-templates": {
         parameters: {
             query?: never;
@@ -2546,6 +2950,88 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/v1/placements": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List recent placement decisions
+         * @description Return the newest decisions for tasks, claims, allocations and the components of applications.
+         *
+         *     The list changes only together with a task or an application, so their change notices cover it.
+         */
+        get: operations["listPlacements"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/placements/{task_id}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Explain a task, claim or allocation
+         * @description Return the stored decision of each attempt and, for work that waits, what keeps it from starting now.
+         */
+        get: operations["explainTask"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/apps/{app}/why": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Explain an application's placement
+         * @description Return the latest decision for each component, with each provider's score or reason for rejection.
+         */
+        get: operations["explainApp"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/simulations": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Simulate a scenario
+         * @description Run the scheduler on an edited copy of the present state. Nothing is changed or stored.
+         */
+        post: operations["simulate"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/v1/task-uploads/limits": {
         parameters: {
             query?: never;
@@ -2620,6 +3106,74 @@ export interface paths {
         get: operations["downloadTaskFiles"];
         put?: never;
         post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/claims": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List claims
+         * @description Return claims, newest first. Their change notices have the kind `task`.
+         */
+        get: operations["listClaims"];
+        put?: never;
+        /**
+         * Create a claim
+         * @description Queue a container that is kept running until it is released. One that can never fit is refused.
+         */
+        post: operations["createClaim"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/claims/{claim_id}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Get a claim
+         * @description Return a claim. The output of its containers is at `/api/v1/tasks/{task_id}/logs`, under the same ID.
+         */
+        get: operations["getClaim"];
+        put?: never;
+        post?: never;
+        /**
+         * Remove a claim
+         * @description Release a claim, wait for it, and delete it. If it has not ended 30 s after its grace period: 409.
+         */
+        delete: operations["removeClaim"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/claims/{claim_id}/release": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Release a claim
+         * @description Stop and remove its container, and free its capacity. The claim and its output stay for `tasks.retention`.
+         */
+        post: operations["releaseClaim"];
         delete?: never;
         options?: never;
         head?: never;
@@ -3209,6 +3763,7 @@ export interface components {
              *       "app_networks": true,
              *       "exec": true,
              *       "port_inspection": true,
+             *       "port_forwarding": false,
              *       "gateway": false,
              *       "native_services": false,
              *       "tunnels": false,
@@ -3219,6 +3774,17 @@ export interface components {
              *     }
              */
             capabilities: components["schemas"]["ProviderCapabilities"];
+            /**
+             * @default {
+             *       "weight": 1,
+             *       "performance": 1,
+             *       "core_price": 0,
+             *       "memory_price": 0,
+             *       "gpu_price": 0,
+             *       "datasets": []
+             *     }
+             */
+            attributes: components["schemas"]["ProviderAttributes"];
             /** @description The most that one member may reserve. */
             share: components["schemas"]["Resources"] | null;
             /**
@@ -3239,6 +3805,83 @@ export interface components {
              *     }
              */
             available: components["schemas"]["Resources"];
+            /**
+             * Devices
+             * @description With all grants in `used_millis`, and without utilization.
+             * @default []
+             */
+            devices: components["schemas"]["Device"][];
+            /**
+             * Device Share
+             * @description The most devices, except GPUs, for one member.
+             * @default {}
+             */
+            device_share: {
+                [key: string]: number;
+            };
+        };
+        /**
+         * AllocatedResources
+         * @description The capacity of an allocation. Sizes are in MiB. `devices` is empty until it has a provider.
+         */
+        AllocatedResources: {
+            /** Cpu Cores */
+            cpu_cores: number;
+            /** Memory Mb */
+            memory_mb: number;
+            /** Storage Mb */
+            storage_mb: number;
+            /** Gpus */
+            gpus: number;
+            /** Devices */
+            devices: components["schemas"]["DeviceGrant"][];
+        };
+        /**
+         * AllocationList
+         * @description A page of allocations. Pass `next` as `before` to get the next page.
+         */
+        AllocationList: {
+            /** Allocations */
+            allocations: components["schemas"]["ResourceAllocation"][];
+            /** Next */
+            next: string | null;
+        };
+        /**
+         * AllocationTerms
+         * @description What a row of the kind `allocation` has in addition to its spec.
+         *
+         *     Attributes:
+         *         task_type: The requester's description of the work. It does not affect placement.
+         *         timeout_s: How long it may wait for capacity, each time that it has to.
+         *         duration_s: How long it lasts from its first assignment.
+         *         waiting_since: When it was requested, or last lost its capacity.
+         *         granted_at: When its capacity was first confirmed. From then on, a move does not change `expires_at`.
+         *         renew_until: The expiry of a renewal that the owner has yet to confirm.
+         */
+        AllocationTerms: {
+            /** Request Id */
+            request_id: string;
+            /**
+             * Task Type
+             * @default
+             */
+            task_type: string;
+            /** Timeout S */
+            timeout_s: number;
+            /** Duration S */
+            duration_s: number;
+            /**
+             * Waiting Since
+             * Format: date-time
+             * @example 2026-12-24T18:00:00Z
+             */
+            waiting_since: string;
+            /** Granted At */
+            granted_at: string | null;
+            /** Expires At */
+            expires_at: string | null;
+            /** Renew Until */
+            renew_until: string | null;
         };
         /**
          * AnalysisBody
@@ -3480,6 +4123,20 @@ export interface components {
             data: {
                 [key: string]: unknown;
             };
+        };
+        /**
+         * AppExplanation
+         * @description The latest placement of each component. `failure` is set if the last deployment found no placement.
+         */
+        AppExplanation: {
+            /** App */
+            app: string;
+            /**
+             * Placements
+             * @default []
+             */
+            placements: components["schemas"]["PlacementRecord"][];
+            failure: components["schemas"]["DeploymentFailure"] | null;
         };
         /**
          * AppList
@@ -4037,6 +4694,7 @@ export interface components {
          *         machines: The machines of a cluster, if the provider can see them.
          *         unknown: The fields of `Resources` that the provider cannot measure. They are zero, and placement leaves them
          *             to the platform unless a limit is configured.
+         *         devices: The devices that the ledger grants one by one. A cluster lists none: it only counts its GPUs.
          */
         Capacity: {
             total: components["schemas"]["Resources"];
@@ -4053,6 +4711,11 @@ export interface components {
              * @default []
              */
             unknown: ("cpu_millis" | "memory_bytes" | "storage_bytes" | "gpu_millis")[];
+            /**
+             * Devices
+             * @default []
+             */
+            devices: components["schemas"]["Device"][];
         };
         /**
          * CapacityView
@@ -4190,6 +4853,241 @@ export interface components {
             retries: number | null;
         };
         /**
+         * Claim
+         * @description A claim. `attempts` are its last ten containers, oldest first. `finished_at` is set in a final phase.
+         */
+        Claim: {
+            /**
+             * Id
+             * @example 3f9a1c07be52
+             */
+            id: string;
+            /** Actor */
+            actor: string;
+            spec: components["schemas"]["ClaimSpec"];
+            status: components["schemas"]["ClaimStatus"];
+            /**
+             * Attempts
+             * @default []
+             */
+            attempts: components["schemas"]["TaskAttempt"][];
+            /**
+             * Created At
+             * Format: date-time
+             * @example 2026-12-24T18:00:00Z
+             */
+            created_at: string;
+            /** Expires At */
+            expires_at: string | null;
+            /** Finished At */
+            finished_at: string | null;
+        };
+        /**
+         * ClaimEndpoint
+         * @description Where `node` listens for the container's `port`. With `problem`, it cannot at the moment, and keeps trying.
+         */
+        ClaimEndpoint: {
+            /** Port */
+            port: number;
+            /** Node */
+            node: string;
+            /**
+             * Host Ip
+             * @example 127.0.0.1
+             */
+            host_ip: string;
+            /** Host Port */
+            host_port: number;
+            /**
+             * Problem
+             * @default
+             */
+            problem: string;
+        };
+        /**
+         * ClaimList
+         * @description List of claims.
+         */
+        ClaimList: {
+            /** Claims */
+            claims: components["schemas"]["Claim"][];
+        };
+        /**
+         * ClaimOptions
+         * @description How a claim is reached and when it ends.
+         *
+         *     Attributes:
+         *         ttl_s: The claim expires this long after its creation. Null means never.
+         *         idle_timeout_s: The claim is reclaimed once it was measured as idle for this long. Null means never.
+         */
+        ClaimOptions: {
+            /**
+             * Ports
+             * @default []
+             */
+            ports: components["schemas"]["ClaimPort"][];
+            /** Ttl S */
+            ttl_s: number | null;
+            /** Idle Timeout S */
+            idle_timeout_s: number | null;
+        };
+        /**
+         * ClaimPort
+         * @description A TCP port of the container that the claim's own node forwards, wherever the container runs.
+         *
+         *     Attributes:
+         *         host_port: The port on the node. Null allocates one, which the claim then keeps.
+         *         host_ip: `0.0.0.0` listens on `docker.publish_address`. Nothing authenticates those who connect.
+         */
+        ClaimPort: {
+            /**
+             * Port
+             * @example 8888
+             */
+            port: number;
+            /** Host Port */
+            host_port: number | null;
+            /**
+             * Host Ip
+             * @default 127.0.0.1
+             * @enum {string}
+             */
+            host_ip: "127.0.0.1" | "0.0.0.0";
+        };
+        /**
+         * ClaimSpec
+         * @description The description of a claim.
+         *
+         *     Attributes:
+         *         container: As for a task of type `container`, without the fields for timeouts, retries, arrays, dependencies,
+         *             files and cleanup.
+         */
+        ClaimSpec: {
+            /**
+             * Ports
+             * @default []
+             */
+            ports: components["schemas"]["ClaimPort"][];
+            /** Ttl S */
+            ttl_s: number | null;
+            /** Idle Timeout S */
+            idle_timeout_s: number | null;
+            /**
+             * @example {
+             *       "command": [
+             *         "sleep",
+             *         "86400"
+             *       ],
+             *       "image": "busybox:stable"
+             *     }
+             */
+            container: components["schemas"]["TaskSpec"];
+        };
+        /**
+         * ClaimState
+         * @description The stored state of a claim.
+         *
+         *     Attributes:
+         *         endpoints: One for each of `options.ports`, once a node has opened them.
+         *         crashes: How many containers in a row have ended by themselves soon after their start.
+         *         restart_at: The next container does not start earlier.
+         *         idle_s: The measured time since the container was last active.
+         *         measured_at: The time of the last measurement that `idle_s` includes.
+         *         ending: Why the node has stopped the claim. Null if it has not, or if a user has.
+         */
+        ClaimState: {
+            /**
+             * @default {
+             *       "ports": []
+             *     }
+             */
+            options: components["schemas"]["ClaimOptions"];
+            /**
+             * Endpoints
+             * @default []
+             */
+            endpoints: components["schemas"]["ClaimEndpoint"][];
+            /**
+             * Crashes
+             * @default 0
+             */
+            crashes: number;
+            /** Restart At */
+            restart_at: string | null;
+            /**
+             * Idle S
+             * @default 0
+             */
+            idle_s: number;
+            /** Measured At */
+            measured_at: string | null;
+            /** Ending */
+            ending: ("Expired" | "Reclaimed") | null;
+        };
+        /**
+         * ClaimStatus
+         * @description The observed state of a claim.
+         *
+         *     Attributes:
+         *         reason: Why it waits, was restarted or has ended.
+         *         error: Set exactly in the phase `Failed`.
+         *         node_name: The node that holds its capacity; empty while there is none. Likewise `provider_id` and `devices`.
+         *         container_id: The provider's ID of the running container; empty while there is none.
+         *         restarts: How often its container was replaced, for any reason.
+         *         idle_s: The measured time since it was last active. Null without an idle timeout.
+         */
+        ClaimStatus: {
+            /** Phase */
+            phase: ("Pending" | "Scheduled" | "Running" | "Terminating" | "Failed" | "Released") | ("Expired" | "Reclaimed");
+            /**
+             * Reason
+             * @default
+             */
+            reason: string;
+            error: components["schemas"]["TaskError"] | null;
+            /**
+             * Node Name
+             * @default
+             */
+            node_name: string;
+            /**
+             * Provider Id
+             * @default
+             */
+            provider_id: string;
+            /**
+             * Container Id
+             * @default
+             */
+            container_id: string;
+            /**
+             * Devices
+             * @default []
+             */
+            devices: components["schemas"]["DeviceGrant"][];
+            /**
+             * Endpoints
+             * @default []
+             */
+            endpoints: components["schemas"]["ClaimEndpoint"][];
+            /**
+             * Restarts
+             * @default 0
+             */
+            restarts: number;
+            /** Idle S */
+            idle_s: number | null;
+        };
+        /**
+         * ClaimSubmission
+         * @description A new claim. Repeating it with the same `idempotency_key` returns the first one, as long as that exists.
+         */
+        ClaimSubmission: {
+            spec: components["schemas"]["ClaimSpecInput"];
+            /** Idempotency Key */
+            idempotency_key?: string | null;
+        };
+        /**
          * CodecPayload
          * @description A Temporal payload in the JSON form of Protocol Buffers. `data` and the metadata values are in base64.
          */
@@ -4278,6 +5176,41 @@ export interface components {
             unified: string | null;
             /** Unified Truncated */
             unified_truncated: boolean;
+        };
+        /**
+         * CompatAgentStatus
+         * @description The state of this node. It is `degraded` while one of its providers is unreachable or a GPU is unhealthy.
+         */
+        CompatAgentStatus: {
+            /** Cpu Cores */
+            cpu_cores: number;
+            /** Total Memory Mb */
+            total_memory_mb: number;
+            /** Available Memory Mb */
+            available_memory_mb: number;
+            /** Gpus */
+            gpus: components["schemas"]["CompatGpu"][];
+            /** Supported Models */
+            supported_models: string[];
+            /** Current Load */
+            current_load: number;
+            /** Node Id */
+            node_id: string;
+            /** Name */
+            name: string;
+            /**
+             * Status
+             * @default Online
+             * @constant
+             */
+            status: "Online";
+            /**
+             * Health
+             * @enum {string}
+             */
+            health: "healthy" | "degraded";
+            /** Active Allocations */
+            active_allocations: number;
         };
         /**
          * CompatAnalysis
@@ -4456,6 +5389,17 @@ export interface components {
             applications: components["schemas"]["CompatApp"][];
         };
         /**
+         * CompatBalancing
+         * @description The node's placement policy.
+         */
+        CompatBalancing: {
+            /**
+             * Strategy
+             * @enum {string}
+             */
+            strategy: "Default" | "FirstFit" | "BinPack" | "RoundRobin" | "LeastLoaded" | "Weighted" | "Geographic" | "Random" | "Performance" | "Cost" | "Energy";
+        };
+        /**
          * CompatCapacity
          * @description Total capacity of all active providers.
          */
@@ -4484,6 +5428,90 @@ export interface components {
              * @example 500
              */
             storage: number;
+        };
+        /**
+         * CompatClaim
+         * @description A claim.
+         */
+        CompatClaim: {
+            /**
+             * Id
+             * @example 3f9a1c07be52
+             */
+            id: string;
+            /**
+             * Createdat
+             * Format: date-time
+             * @example 2026-12-24T18:00:00Z
+             */
+            createdAt: string;
+            spec: components["schemas"]["CompatClaimSpec"];
+            status: components["schemas"]["CompatClaimStatus"];
+        };
+        /**
+         * CompatClaimSpec
+         * @description An image and a number of GPUs, which may be a fraction of one.
+         */
+        CompatClaimSpec: {
+            /**
+             * Ports
+             * @default []
+             */
+            ports: components["schemas"]["ClaimPort"][];
+            /** Ttl S */
+            ttl_s: number | null;
+            /** Idle Timeout S */
+            idle_timeout_s: number | null;
+            /**
+             * Image
+             * @example busybox:stable
+             */
+            image: string;
+            /**
+             * Gpucount
+             * @default 0
+             */
+            gpuCount: number;
+            /**
+             * Command
+             * @default []
+             */
+            command: string[];
+            /**
+             * Env
+             * @default {}
+             */
+            env: {
+                [key: string]: string;
+            };
+            /**
+             * Cpu
+             * @description cores
+             * @default 1
+             */
+            cpu: number;
+            /**
+             * Memory
+             * @description MiB
+             * @default 256
+             */
+            memory: number;
+        };
+        /**
+         * CompatClaimStatus
+         * @description The state of a claim. `nodeName` is set from the phase `Scheduled`, and `container_id` while it runs.
+         */
+        CompatClaimStatus: {
+            /** Phase */
+            phase: ("Pending" | "Scheduled" | "Running" | "Terminating" | "Failed" | "Released") | ("Expired" | "Reclaimed");
+            /** Nodename */
+            nodeName: string;
+            /** Container Id */
+            container_id: string;
+            /** Reason */
+            reason: string;
+            /** Endpoints */
+            endpoints: components["schemas"]["ClaimEndpoint"][];
         };
         /**
          * CompatComponent
@@ -4529,6 +5557,59 @@ export interface components {
             status: "idle" | "running" | "stopped" | "error" | "deploying";
             /** Provider Id */
             provider_id: string;
+        };
+        /**
+         * CompatContainer
+         * @description A container that runs. Deleting the claim `claim_id` removes it.
+         */
+        CompatContainer: {
+            /** Container Id */
+            container_id: string;
+            /**
+             * Claim Id
+             * @example 3f9a1c07be52
+             */
+            claim_id: string;
+        };
+        /**
+         * CompatContainerSpec
+         * @description A container. `command` is an argument vector, and empty selects the image's default.
+         */
+        CompatContainerSpec: {
+            /**
+             * Image
+             * @example busybox:stable
+             */
+            image: string;
+            /**
+             * Gpucount
+             * @default 0
+             */
+            gpuCount?: number;
+            /**
+             * Command
+             * @default []
+             */
+            command?: string[];
+            /**
+             * Env
+             * @default {}
+             */
+            env?: {
+                [key: string]: string;
+            };
+            /**
+             * Cpu
+             * @description cores
+             * @default 1
+             */
+            cpu?: number;
+            /**
+             * Memory
+             * @description MiB
+             * @default 256
+             */
+            memory?: number;
         };
         /**
          * CompatDag
@@ -4616,11 +5697,31 @@ export interface components {
         };
         /**
          * CompatGpu
-         * @description A GPU of a node.
+         * @description A GPU of a node. Of an unverified peer's, only `index` is known.
+         *
+         *     `allocated` is the granted fraction, from 0 to 1. `utilization` is also from 0 to 1, and only `/status` has it.
          */
         CompatGpu: {
             /** Index */
             index: number;
+            /**
+             * Id
+             * @example gpu0
+             */
+            id: string | null;
+            /**
+             * Name
+             * @example NVIDIA A100-SXM4-40GB
+             */
+            name: string | null;
+            /** Memory Mb */
+            memory_mb: number | null;
+            /** Health */
+            health: ("healthy" | "unhealthy") | null;
+            /** Allocated */
+            allocated: number | null;
+            /** Utilization */
+            utilization: number | null;
         };
         /**
          * CompatLogLine
@@ -5708,6 +6809,26 @@ export interface components {
             };
         };
         /**
+         * CountedGpus
+         * @description The GPUs of a cluster, in thousandths. Its device plugin picks them, so they are not listed one by one.
+         */
+        CountedGpus: {
+            /**
+             * Provider Id
+             * @example local-kubernetes
+             */
+            provider_id: string;
+            /**
+             * Provider Status
+             * @enum {string}
+             */
+            provider_status: "active" | "unreachable" | "draining";
+            /** Total Millis */
+            total_millis: number;
+            /** Free Millis */
+            free_millis: number;
+        };
+        /**
          * CpuUsage
          * @description CPU usage since the previous measurement. At 100 `percent`, all cores are busy.
          *
@@ -5832,6 +6953,49 @@ export interface components {
              * @example 100
              */
             weight?: number;
+        };
+        /**
+         * CreateGroupBody
+         * @description A new group. Neither field can be changed later.
+         */
+        CreateGroupBody: {
+            /**
+             * Name
+             * @example lab
+             */
+            name: string;
+            /**
+             * Max Members
+             * @default 10
+             * @example 4
+             */
+            max_members?: number;
+        };
+        /**
+         * CreatePoolBody
+         * @description A new pool.
+         */
+        CreatePoolBody: {
+            /**
+             * Description
+             * @default
+             */
+            description?: string;
+            /**
+             * Nodes
+             * @default []
+             */
+            nodes?: string[];
+            /**
+             * Providers
+             * @default []
+             */
+            providers?: string[];
+            /**
+             * Name
+             * @example web
+             */
+            name: string;
         };
         /**
          * CreateRouteBody
@@ -6313,6 +7477,225 @@ export interface components {
              * @example 0
              */
             storage: number;
+        };
+        /**
+         * Device
+         * @description A device that the ledger can grant.
+         *
+         *     Attributes:
+         *         id: Unique on its provider. For an NVIDIA GPU or MIG instance, its UUID.
+         *         memory_bytes: Zero if unknown.
+         *         problem: Why it is unhealthy.
+         *         utilization: The fraction of recent time in which it was busy, or null if that is not measured.
+         *         parent_id: For a MIG instance, the GPU that it is part of. That GPU is not listed itself.
+         *         used_millis: For a peer's device, the thousandths that are granted, except to the tasks of this node.
+         */
+        Device: {
+            /**
+             * Id
+             * @example gpu0
+             */
+            id: string;
+            /**
+             * Kind
+             * @default gpu
+             * @example gpu
+             */
+            kind: string;
+            /**
+             * Model
+             * @default
+             * @example NVIDIA A100-SXM4-40GB
+             */
+            model: string;
+            /**
+             * Memory Bytes
+             * @default 0
+             */
+            memory_bytes: number;
+            /**
+             * Health
+             * @default healthy
+             * @enum {string}
+             */
+            health: "healthy" | "unhealthy";
+            /**
+             * Problem
+             * @default
+             */
+            problem: string;
+            /** Utilization */
+            utilization: number | null;
+            /** Parent Id */
+            parent_id: string | null;
+            /**
+             * Used Millis
+             * @default 0
+             */
+            used_millis: number;
+        };
+        /**
+         * DeviceGrant
+         * @description A device, or a share of it in thousandths, that a lease holds. Shares are accounted, but not enforced.
+         */
+        DeviceGrant: {
+            /**
+             * Device Id
+             * @example gpu0
+             */
+            device_id: string;
+            /**
+             * Kind
+             * @default gpu
+             * @example gpu
+             */
+            kind: string;
+            /**
+             * Millis
+             * @default 1000
+             */
+            millis: number;
+        };
+        /**
+         * DeviceHolder
+         * @description A workload that holds a device, or a share of it in thousandths.
+         *
+         *     Attributes:
+         *         id: The ID of the task, claim or allocation, the name of the application, or the ID of the peer's lease.
+         *         name: The workload's name if it has one, the application's component, or the peer's name.
+         */
+        DeviceHolder: {
+            /**
+             * Kind
+             * @enum {string}
+             */
+            kind: "task" | "claim" | "allocation" | "application" | "peer";
+            /**
+             * Id
+             * @example 3f9a1c07be52
+             */
+            id: string;
+            /**
+             * Name
+             * @example train
+             */
+            name: string;
+            /**
+             * Millis
+             * @example 500
+             */
+            millis: number;
+        };
+        /**
+         * DeviceList
+         * @description The devices of this node and its peers, ordered by provider.
+         */
+        DeviceList: {
+            /** Devices */
+            devices: components["schemas"]["DeviceStatus"][];
+            /** Counted */
+            counted: components["schemas"]["CountedGpus"][];
+        };
+        /**
+         * DeviceNeeds
+         * @description The devices that an instance needs. The amount of GPU is `gpu_millis` of its resources.
+         *
+         *     Attributes:
+         *         gpu_models: Each GPU must be of one of these models. Whole words are compared, ignoring case: `a100` matches
+         *             `NVIDIA A100-SXM4-40GB`, and `A10` does not.
+         *         gpu_memory_bytes: The least memory of each GPU, including the part that other shares of it use.
+         *         counts: The number of whole devices of each other kind.
+         */
+        DeviceNeeds: {
+            /**
+             * Gpu Models
+             * @default []
+             * @example [
+             *       "A100",
+             *       "H100"
+             *     ]
+             */
+            gpu_models: string[];
+            /**
+             * Gpu Memory Bytes
+             * @default 0
+             */
+            gpu_memory_bytes: number;
+            /**
+             * Counts
+             * @default {}
+             * @example {
+             *       "fpga": 1
+             *     }
+             */
+            counts: {
+                [key: string]: number;
+            };
+        };
+        /**
+         * DeviceOption
+         * @description A device of the chosen provider just before the placement. `rejection` says why it could not be granted.
+         */
+        DeviceOption: {
+            /** Device Id */
+            device_id: string;
+            /** Kind */
+            kind: string;
+            /**
+             * Model
+             * @default
+             */
+            model: string;
+            /**
+             * Memory Bytes
+             * @default 0
+             */
+            memory_bytes: number;
+            /** Free Millis */
+            free_millis: number;
+            /**
+             * Rejection
+             * @default
+             */
+            rejection: string;
+        };
+        /**
+         * DeviceStatus
+         * @description A device on a provider.
+         *
+         *     Attributes:
+         *         is_peer: A peer owns it. Its state is then seconds old, and only this node's holders are known.
+         *         is_lent: False if a peer owns it and lends no device of its kind.
+         *         granted_millis: The thousandths that are granted, to anyone.
+         *         free_millis: The thousandths that can still be granted: none if it is unhealthy or its provider is not active.
+         */
+        DeviceStatus: {
+            device: components["schemas"]["Device"];
+            /**
+             * Provider Id
+             * @example local-docker
+             */
+            provider_id: string;
+            /**
+             * Provider Status
+             * @enum {string}
+             */
+            provider_status: "active" | "unreachable" | "draining";
+            /**
+             * Node
+             * @example rack-1
+             */
+            node: string;
+            /** Is Peer */
+            is_peer: boolean;
+            /** Is Lent */
+            is_lent: boolean;
+            /** Granted Millis */
+            granted_millis: number;
+            /** Free Millis */
+            free_millis: number;
+            /** Holders */
+            holders: components["schemas"]["DeviceHolder"][];
         };
         /**
          * DiscoveredProvider
@@ -7054,6 +8437,138 @@ export interface components {
             subdir: string;
         };
         /**
+         * Group
+         * @description A group as this node sees it.
+         *
+         *     Attributes:
+         *         state: Whether this node is a member, or only invited. An invited node sees the group as of its invitation.
+         *         leader: The leader's name; empty if it has left and no other has been elected yet.
+         *         term: Grows with each election.
+         *         is_ordered: Whether a leader orders this node's work. Otherwise that work waits for up to 30 seconds, and
+         *             then starts in this node's own order.
+         *         queue: The next workload of each member that has any, in the leader's order. The first has the turn.
+         *         invited_by: The name of the node that invited this one.
+         *         invitation_expires_at: Null for a member.
+         */
+        Group: {
+            /**
+             * Id
+             * @example 5d41402abc4b2a76
+             */
+            id: string;
+            /**
+             * Name
+             * @example lab
+             */
+            name: string;
+            /** Max Members */
+            max_members: number;
+            /**
+             * State
+             * @enum {string}
+             */
+            state: "invited" | "member";
+            /**
+             * Created At
+             * Format: date-time
+             * @example 2026-12-24T18:00:00Z
+             */
+            created_at: string;
+            /** Leader */
+            leader: string;
+            /** Leader Id */
+            leader_id: string;
+            /** Term */
+            term: number;
+            /** Is Ordered */
+            is_ordered: boolean;
+            /** Members */
+            members: components["schemas"]["GroupMember"][];
+            /** Queue */
+            queue: components["schemas"]["GroupQueueEntry"][];
+            /** Invited By */
+            invited_by: string;
+            /** Invitation Expires At */
+            invitation_expires_at: string | null;
+        };
+        /**
+         * GroupInvitationBody
+         * @description The ID or name of the member of the network to invite.
+         */
+        GroupInvitationBody: {
+            /**
+             * Node
+             * @example node2
+             */
+            node: string;
+        };
+        /**
+         * GroupList
+         * @description List of groups.
+         */
+        GroupList: {
+            /** Groups */
+            groups: components["schemas"]["Group"][];
+        };
+        /**
+         * GroupMember
+         * @description A member of a group. `status` comes from gossip, and is null for a node that gossip does not list.
+         */
+        GroupMember: {
+            /** Node Id */
+            node_id: string;
+            /** Name */
+            name: string;
+            /** Status */
+            status: ("alive" | "suspect" | "dead" | "left" | "revoked") | null;
+            /** Is Leader */
+            is_leader: boolean;
+            /** Is This Node */
+            is_this_node: boolean;
+            /**
+             * Joined At
+             * Format: date-time
+             * @example 2026-12-24T18:00:00Z
+             */
+            joined_at: string;
+        };
+        /**
+         * GroupMemberList
+         * @description List of a group's members, the most senior first.
+         */
+        GroupMemberList: {
+            /** Members */
+            members: components["schemas"]["GroupMember"][];
+        };
+        /**
+         * GroupQueueEntry
+         * @description A member's next workload in the leader's queue.
+         */
+        GroupQueueEntry: {
+            /**
+             * Task Id
+             * @example 3f9a1c07be52
+             */
+            task_id: string;
+            /** Priority */
+            priority: number;
+            /**
+             * Submitted At
+             * Format: date-time
+             * @example 2026-12-24T18:00:00Z
+             */
+            submitted_at: string;
+            /** Waiting */
+            waiting: number;
+            /** Node Id */
+            node_id: string;
+        };
+        /** HTTPValidationError */
+        HTTPValidationError: {
+            /** Detail */
+            detail: components["schemas"]["ValidationError"][];
+        };
+        /**
          * HealthCheck
          * @description Readiness and liveness check of an instance. `retries` consecutive failures make it unhealthy.
          *
@@ -7281,6 +8796,8 @@ export interface components {
          *     `volumes` holds the keys of the volumes that it mounts, including image volumes (see `iarnet.models.volume`).
          *     `is_restarting` means that it does not run now, but that its platform will start it without being asked.
          *     `exceeded_disk_limit` means that its platform has ended it for that reason, whatever its exit code.
+         *     `devices` are those that it has, and `device_problem`, which only `inspect` reports, says that one has failed.
+         *     `preemption` says for which work the owner of a peer's provider stops it.
          *     `notes` are for the user, and only the result of deploying the instance has any.
          */
         Instance: {
@@ -7352,6 +8869,16 @@ export interface components {
              * @default []
              */
             volumes: string[];
+            /**
+             * Devices
+             * @default []
+             */
+            devices: components["schemas"]["DeviceGrant"][];
+            /**
+             * Device Problem
+             * @default
+             */
+            device_problem: string;
             /** Exit Code */
             exit_code: number | null;
             /**
@@ -7369,6 +8896,7 @@ export interface components {
              * @default false
              */
             is_restarting: boolean;
+            preemption: components["schemas"]["Preemption"] | null;
             /** Started At */
             started_at: string | null;
             /** Finished At */
@@ -7403,7 +8931,11 @@ export interface components {
          *     set only for a platform that replaces instances by itself, which must then never run two at the same time.
          *     With `task_files`, the instance has the directories of `TaskFiles`, which are staged before it is deployed.
          *     `workload` tells how to interpret `image` and `command`; only tasks are anything but containers. Every port of
-         *     a task is published, and the provider allocates the host ports that are not set.
+         *     a task is published, and the provider allocates the host ports that are not set. `allocation` tells a peer
+         *     from which of the borrower's allocations a task takes its resources. A peer refuses to create an instance for
+         *     which it quotes more than `max_price`. `devices` are those that the ledger has granted; the owner of a peer's
+         *     provider replaces them with its own choice for `device_needs`.
+         *     `priority`, `preemptible` and `is_claim` are those of a task, for the ledger of a peer.
          */
         InstanceSpec: {
             /** Name */
@@ -7467,6 +8999,19 @@ export interface components {
              *     }
              */
             resources: components["schemas"]["Resources"];
+            /**
+             * @default {
+             *       "gpu_models": [],
+             *       "gpu_memory_bytes": 0,
+             *       "counts": {}
+             *     }
+             */
+            device_needs: components["schemas"]["DeviceNeeds"];
+            /**
+             * Devices
+             * @default []
+             */
+            devices: components["schemas"]["DeviceGrant"][];
             health: components["schemas"]["HealthCheck"] | null;
             /** User */
             user: string | null;
@@ -7547,12 +9092,31 @@ export interface components {
              * @default false
              */
             task_files: boolean;
+            /** Allocation */
+            allocation: string | null;
             /**
              * @default {
              *       "cloud_init": ""
              *     }
              */
             vm: components["schemas"]["VmOptions"];
+            /** Max Price */
+            max_price: number | null;
+            /**
+             * Priority
+             * @default 0
+             */
+            priority: number;
+            /**
+             * Preemptible
+             * @default true
+             */
+            preemptible: boolean;
+            /**
+             * Is Claim
+             * @default false
+             */
+            is_claim: boolean;
         };
         /**
          * InstanceUsage
@@ -8064,6 +9628,11 @@ export interface components {
              */
             load: components["schemas"]["NodeLoad"];
             /**
+             * Supported Models
+             * @default []
+             */
+            supported_models: string[];
+            /**
              * Providers
              * @default []
              */
@@ -8526,7 +10095,7 @@ export interface components {
             assignments: components["schemas"]["ProviderAssignment"][];
             /**
              * Policy
-             * @default fit
+             * @default default
              */
             policy: string;
             /**
@@ -8537,10 +10106,19 @@ export interface components {
         };
         /**
          * PlacementConstraints
-         * @description Restrictions on where a component runs. An empty field restricts nothing.
+         * @description Restrictions and preferences for where a workload runs. An empty field restricts nothing.
          *
-         *     A provider must be one of `providers`, be in one of `regions`, and have all `labels`. `spread` distributes the
-         *     replicas evenly over the nodes of the eligible providers.
+         *     A provider must be one of `providers`, be in one of `regions` and in the `pool`, and have all `labels`.
+         *
+         *     Attributes:
+         *         group: Use only the providers of this group's members. Queued work also starts in the order of its leader.
+         *         spread: Distribute the replicas, or the tasks of an array, evenly over failure domains. True means `node`.
+         *         policy: Replaces the node's policy.
+         *         max_price: The most that one instance may cost per hour. Without `policy`, the lowest quote wins.
+         *         affinity: Prefer providers with these labels (`KEY=VALUE`), and nodes that run these workloads (the name or
+         *             ID of a task, `APP` or `APP/COMPONENT`).
+         *         anti_affinity: Never use providers with these labels, or nodes that run these workloads.
+         *         data: Prefer providers that have these datasets, AI models or volumes (`APP/COMPONENT/VOLUME`).
          */
         PlacementConstraints: {
             /**
@@ -8560,20 +10138,124 @@ export interface components {
             labels: {
                 [key: string]: string;
             };
+            /** Pool */
+            pool: string | null;
+            /** Group */
+            group: string | null;
             /**
              * Spread
              * @default false
              */
-            spread: boolean;
+            spread: boolean | ("node" | "datacenter" | "region");
+            /** Policy */
+            policy: ("default" | "first-fit" | "bin-pack" | "round-robin" | "least-loaded" | "weighted" | "geographic" | "random" | "performance" | "cost" | "energy") | null;
+            /** Max Price */
+            max_price: number | null;
+            /**
+             * Affinity
+             * @default []
+             */
+            affinity: string[];
+            /**
+             * Anti Affinity
+             * @default []
+             */
+            anti_affinity: string[];
+            /**
+             * Data
+             * @default []
+             */
+            data: string[];
         };
         /**
-         * PlacementExplanation
-         * @description A component's latest placement decision and the deployment that made it.
+         * PlacementList
+         * @description Placement decisions, newest first.
          */
-        PlacementExplanation: {
-            /** Deployment Id */
+        PlacementList: {
+            /** Placements */
+            placements: components["schemas"]["PlacementRecord"][];
+        };
+        /**
+         * PlacementRecord
+         * @description The placement of one attempt of a task, claim or allocation, or of one component in a deployment.
+         *
+         *     Attributes:
+         *         id: The ID of the task, claim or allocation, or the application's name.
+         *         name: Its name, if it has one, or the component's.
+         *         attempt: From 1; 0 for an application.
+         *         deployment_id: Empty except for an application.
+         *         provider_ids: Several only for a component whose replicas are apart.
+         *         quote: The price per hour.
+         *         devices: The devices that were granted to an attempt.
+         */
+        PlacementRecord: {
+            /**
+             * Policy
+             * @default
+             */
+            policy: string;
+            /**
+             * Reason
+             * @default
+             */
+            reason: string;
+            /**
+             * Scores
+             * @default []
+             */
+            scores: components["schemas"]["ProviderScore"][];
+            /**
+             * Rejections
+             * @default []
+             */
+            rejections: components["schemas"]["ProviderRejection"][];
+            /**
+             * Device Options
+             * @default []
+             */
+            device_options: components["schemas"]["DeviceOption"][];
+            /**
+             * Victims
+             * @default []
+             */
+            victims: string[];
+            /** Kind */
+            kind: "application" | ("task" | "claim" | "allocation");
+            /** Id */
+            id: string;
+            /**
+             * Name
+             * @default
+             */
+            name: string;
+            /**
+             * Attempt
+             * @default 0
+             */
+            attempt: number;
+            /**
+             * Deployment Id
+             * @default
+             */
             deployment_id: string;
-            assignment: components["schemas"]["ProviderAssignment"];
+            /**
+             * Decided At
+             * Format: date-time
+             * @example 2026-12-24T18:00:00Z
+             */
+            decided_at: string;
+            /** Provider Ids */
+            provider_ids: string[];
+            /**
+             * Quote
+             * @default 0
+             */
+            quote: number;
+            /**
+             * Devices
+             * @default []
+             */
+            devices: components["schemas"]["DeviceGrant"][];
         };
         /**
          * Plan
@@ -8620,7 +10302,7 @@ export interface components {
             /**
              * @default {
              *       "assignments": [],
-             *       "policy": "fit",
+             *       "policy": "default",
              *       "borrowed": []
              *     }
              */
@@ -8652,6 +10334,133 @@ export interface components {
              * @default []
              */
             batches: string[][];
+        };
+        /**
+         * PolicyBody
+         * @description The policy to use.
+         */
+        PolicyBody: {
+            /**
+             * Policy
+             * @enum {string}
+             */
+            policy: "default" | "first-fit" | "bin-pack" | "round-robin" | "least-loaded" | "weighted" | "geographic" | "random" | "performance" | "cost" | "energy";
+        };
+        /**
+         * PolicyDescription
+         * @description A placement policy, with the weight of each of its scorers.
+         */
+        PolicyDescription: {
+            /**
+             * Name
+             * @enum {string}
+             */
+            name: "default" | "first-fit" | "bin-pack" | "round-robin" | "least-loaded" | "weighted" | "geographic" | "random" | "performance" | "cost" | "energy";
+            /** Description */
+            description: string;
+            /** Weights */
+            weights: {
+                [key: string]: number;
+            };
+        };
+        /**
+         * PoolBody
+         * @description The members of a pool. `nodes` are names or IDs, and `providers` are IDs. At least one member is required.
+         */
+        PoolBody: {
+            /**
+             * Description
+             * @default
+             */
+            description?: string;
+            /**
+             * Nodes
+             * @default []
+             */
+            nodes?: string[];
+            /**
+             * Providers
+             * @default []
+             */
+            providers?: string[];
+        };
+        /**
+         * PoolList
+         * @description List of pools.
+         */
+        PoolList: {
+            /** Pools */
+            pools: components["schemas"]["PoolStatus"][];
+        };
+        /**
+         * PoolMember
+         * @description A provider in a pool. It is not counted while it is inactive, or if another one stands for its machine.
+         */
+        PoolMember: {
+            /** Provider Id */
+            provider_id: string;
+            /** Node */
+            node: string;
+            /**
+             * Status
+             * @enum {string}
+             */
+            status: "active" | "unreachable" | "draining";
+            /** Is Counted */
+            is_counted: boolean;
+            total_resources: components["schemas"]["Resources"];
+            free_resources: components["schemas"]["Resources"];
+        };
+        /**
+         * PoolNode
+         * @description A node in a pool. `id` is empty for a node of this installation whose ID is not known.
+         */
+        PoolNode: {
+            /** Id */
+            id: string;
+            /** Name */
+            name: string;
+        };
+        /**
+         * PoolStatus
+         * @description A pool with its current providers and their summed capacity.
+         *
+         *     Attributes:
+         *         missing: The nodes and providers of the pool that currently offer nothing to this node.
+         *         total_resources: The sum over the counted members. A peer counts with the share that it offers.
+         */
+        PoolStatus: {
+            /** Name */
+            name: string;
+            /**
+             * Description
+             * @default
+             */
+            description: string;
+            /**
+             * Nodes
+             * @default []
+             */
+            nodes: components["schemas"]["PoolNode"][];
+            /**
+             * Providers
+             * @default []
+             */
+            providers: string[];
+            /** Actor */
+            actor: string;
+            /**
+             * Updated At
+             * Format: date-time
+             * @example 2026-12-24T18:00:00Z
+             */
+            updated_at: string;
+            /** Members */
+            members: components["schemas"]["PoolMember"][];
+            /** Missing */
+            missing: string[];
+            total_resources: components["schemas"]["Resources"];
+            free_resources: components["schemas"]["Resources"];
         };
         /**
          * Port
@@ -8700,6 +10509,33 @@ export interface components {
             host_ip: string | null;
         };
         /**
+         * Preemption
+         * @description The task, claim or allocation for which other work is stopped. `node` names the node that queued it.
+         */
+        Preemption: {
+            /**
+             * Task Id
+             * @example 3f9a1c07be52
+             */
+            task_id: string;
+            /**
+             * Node
+             * @example node2
+             */
+            node: string;
+            /**
+             * Priority
+             * @example 10
+             */
+            priority: number;
+            /**
+             * Time
+             * Format: date-time
+             * @example 2026-12-24T18:00:00Z
+             */
+            time: string;
+        };
+        /**
          * ProviderAdded
          * @description A registered provider and the result of its first health check.
          */
@@ -8716,7 +10552,7 @@ export interface components {
          * @description The providers chosen for a component, with all scores and rejections.
          *
          *     `provider_id` runs the first replica. `replica_providers` has the provider of each replica, and is empty if they
-         *     all run on `provider_id`.
+         *     all run on `provider_id`. `quote` is the price of all its replicas per hour.
          */
         ProviderAssignment: {
             /**
@@ -8746,6 +10582,73 @@ export interface components {
              * @default
              */
             reason: string;
+            /**
+             * Quote
+             * @default 0
+             */
+            quote: number;
+        };
+        /**
+         * ProviderAttributes
+         * @description What an owner declares about a provider. Nothing is measured, and all nodes must use the same currency.
+         */
+        ProviderAttributes: {
+            /**
+             * Weight
+             * @description share of the work under the policy `weighted`
+             * @default 1
+             */
+            weight: number;
+            /**
+             * Performance
+             * @description speed, relative to other providers
+             * @default 1
+             */
+            performance: number;
+            /**
+             * Core Watts
+             * @description power that a busy core draws
+             */
+            core_watts: number | null;
+            /**
+             * Gpu Watts
+             * @description power that a busy GPU draws
+             */
+            gpu_watts: number | null;
+            /**
+             * Latitude
+             * @description degrees north
+             */
+            latitude: number | null;
+            /**
+             * Longitude
+             * @description degrees east
+             */
+            longitude: number | null;
+            /**
+             * Core Price
+             * @description price of a core for an hour
+             * @default 0
+             */
+            core_price: number;
+            /**
+             * Memory Price
+             * @description price of a GiB of memory for an hour
+             * @default 0
+             */
+            memory_price: number;
+            /**
+             * Gpu Price
+             * @description price of a GPU for an hour
+             * @default 0
+             */
+            gpu_price: number;
+            /**
+             * Datasets
+             * @description names of the data that is close to the provider, for `placement.data`
+             * @default []
+             */
+            datasets: string[];
         };
         /**
          * ProviderCapabilities
@@ -8764,6 +10667,7 @@ export interface components {
          *         app_networks: It implements `AppNetworks`.
          *         exec: It implements `Exec`.
          *         port_inspection: It implements `PortInspection`.
+         *         port_forwarding: It implements `PortForwarding`.
          *         container_options: The fields of `ContainerOptions` that a component may set; null means all.
          *         gateway: A gateway serves its instances. Requires `app_networks` and `publish_ports`.
          *         native_services: It implements `NativeServices`: the platform's own services carry its traffic.
@@ -8848,6 +10752,11 @@ export interface components {
              * @default true
              */
             port_inspection: boolean;
+            /**
+             * Port Forwarding
+             * @default false
+             */
+            port_forwarding: boolean;
             /** Container Options */
             container_options: string[] | null;
             /**
@@ -8891,7 +10800,7 @@ export interface components {
         };
         /**
          * ProviderChanges
-         * @description Changes to a registered provider. An omitted field is kept; `labels` replaces all labels.
+         * @description Changes to a registered provider. An omitted field is kept; `labels` and `attributes` replace all of theirs.
          *
          *     `credentials` replaces credentials that the provider already has, such as `token` or `ssh_key`. They are tested
          *     first, and never returned.
@@ -8907,6 +10816,7 @@ export interface components {
             labels?: {
                 [key: string]: string;
             } | null;
+            attributes?: components["schemas"]["ProviderAttributesInput"] | null;
             /**
              * Credentials
              * @default {}
@@ -8992,8 +10902,12 @@ export interface components {
          *         node_id: For a peer's provider, the ID of that peer. Empty otherwise.
          *         remote_id: For a peer's provider, its ID on that peer. Empty otherwise.
          *         region: The region of the node that owns it, if one is configured.
+         *         datacenter: The datacenter of that node.
+         *         attributes: What its owner declares for the placement policies.
          *         trusted_with_secrets: Whether instances that use secrets may run on it.
          *         peer_limit: For a peer's provider, the most that its owner lets this node reserve while it is idle.
+         *         peer_device_limits: For a peer's provider, how many devices of each kind but `gpu` its owner lends this node.
+         *         supported_models: The AI models that its node can serve, from `agent.supported_models`.
          */
         ProviderInfo: {
             /** Id */
@@ -9047,11 +10961,39 @@ export interface components {
              */
             region: string;
             /**
+             * Datacenter
+             * @default
+             */
+            datacenter: string;
+            /**
+             * @default {
+             *       "weight": 1,
+             *       "performance": 1,
+             *       "core_price": 0,
+             *       "memory_price": 0,
+             *       "gpu_price": 0,
+             *       "datasets": []
+             *     }
+             */
+            attributes: components["schemas"]["ProviderAttributes"];
+            /**
              * Trusted With Secrets
              * @default true
              */
             trusted_with_secrets: boolean;
             peer_limit: components["schemas"]["Resources"] | null;
+            /**
+             * Peer Device Limits
+             * @default {}
+             */
+            peer_device_limits: {
+                [key: string]: number;
+            };
+            /**
+             * Supported Models
+             * @default []
+             */
+            supported_models: string[];
             /**
              * Architecture
              * @default amd64
@@ -9082,6 +11024,7 @@ export interface components {
              *       "app_networks": true,
              *       "exec": true,
              *       "port_inspection": true,
+             *       "port_forwarding": false,
              *       "gateway": false,
              *       "native_services": false,
              *       "tunnels": false,
@@ -9192,6 +11135,17 @@ export interface components {
             labels: {
                 [key: string]: string;
             };
+            /**
+             * @default {
+             *       "weight": 1,
+             *       "performance": 1,
+             *       "core_price": 0,
+             *       "memory_price": 0,
+             *       "gpu_price": 0,
+             *       "datasets": []
+             *     }
+             */
+            attributes: components["schemas"]["ProviderAttributes"];
             limits: components["schemas"]["ProviderLimits"] | null;
         };
         /**
@@ -9210,7 +11164,7 @@ export interface components {
          * ProviderScore
          * @description A provider's score. `total` is the sum of `parts`, which maps each scorer to its weighted value.
          *
-         *     Values range from 0 to 1 before weighting.
+         *     Values range from 0 to 1 before weighting. `quote` is the provider's price per hour for all that was ranked.
          */
         ProviderScore: {
             /** Provider Id */
@@ -9221,6 +11175,11 @@ export interface components {
             parts: {
                 [key: string]: number;
             };
+            /**
+             * Quote
+             * @default 0
+             */
+            quote: number;
         };
         /**
          * ProviderState
@@ -9229,7 +11188,11 @@ export interface components {
          *     `capacity` is the share that applications may use, after `limits` and the system reserve. `reserved` is the sum of
          *     the leases, and `managed_usage` the measured usage of the instances that IARNet manages, on all providers with its
          *     `ledger_key`. With `is_advertised`, the state comes from gossip: the provider is a peer's, this node has nothing
-         *     on it, and nothing monitors it.
+         *     on it, and nothing monitors it. `pools` names the pools that contain it. `granted` lists the devices that its
+         *     own leases hold.
+         *
+         *     `peer_usage` is set only while the queue plans a peer's provider by its limit. It is the part of that limit that
+         *     others were last reported to use.
          */
         ProviderState: {
             info: components["schemas"]["ProviderInfo"];
@@ -9251,6 +11214,11 @@ export interface components {
              */
             reserved: components["schemas"]["Resources"];
             /**
+             * Granted
+             * @default []
+             */
+            granted: components["schemas"]["DeviceGrant"][];
+            /**
              * @default {
              *       "cpu_millis": 0,
              *       "memory_bytes": 0,
@@ -9259,6 +11227,15 @@ export interface components {
              *     }
              */
             managed_usage: components["schemas"]["Resources"];
+            /**
+             * @default {
+             *       "cpu_millis": 0,
+             *       "memory_bytes": 0,
+             *       "storage_bytes": 0,
+             *       "gpu_millis": 0
+             *     }
+             */
+            peer_usage: components["schemas"]["Resources"];
             health: components["schemas"]["ProviderHealth"];
             /**
              * Seen At
@@ -9271,6 +11248,17 @@ export interface components {
              * @default false
              */
             is_advertised: boolean;
+            /**
+             * Pools
+             * @default []
+             */
+            pools: string[];
+            /**
+             * Groups
+             * @description The groups of this node that its owner is in.
+             * @default []
+             */
+            groups: string[];
         };
         /**
          * ProviderUsage
@@ -9291,6 +11279,27 @@ export interface components {
             machine: components["schemas"]["Usage"];
             /** @default {} */
             applications: components["schemas"]["Usage"];
+        };
+        /**
+         * QueueEntry
+         * @description A task, claim or allocation in the queue.
+         */
+        QueueEntry: {
+            /** Id */
+            id: string;
+            /**
+             * Kind
+             * @enum {string}
+             */
+            kind: "task" | "claim" | "allocation";
+            /**
+             * Name
+             * @default
+             */
+            name: string;
+            /** Priority */
+            priority: number;
+            resources: components["schemas"]["Resources"];
         };
         /**
          * RecentTraffic
@@ -9463,6 +11472,14 @@ export interface components {
             };
         };
         /**
+         * RenewAllocationBody
+         * @description The time from now until the new expiry. Null repeats the request's `duration_secs`.
+         */
+        RenewAllocationBody: {
+            /** Duration Secs */
+            duration_secs?: number | null;
+        };
+        /**
          * ReplayBody
          * @description Run to replay. `run_id` defaults to the latest run.
          */
@@ -9507,6 +11524,66 @@ export interface components {
             name: string;
             /** File Set */
             file_set: string;
+        };
+        /**
+         * ResourceAllocation
+         * @description Capacity that is held without an instance.
+         *
+         *     Attributes:
+         *         node_id: The ID of the node that holds it or last held it. Empty while it waits, or if the ID is not known.
+         *         message: Why it waits, or what currently hinders it.
+         *         error: Why no capacity was found.
+         *         placement: As requested, with the preferred models added to `data`.
+         *         members: The IDs of the unfinished tasks and claims that name it.
+         *         expires_at: Null until it is first assigned.
+         */
+        ResourceAllocation: {
+            /** Allocation Id */
+            allocation_id: string;
+            /** Request Id */
+            request_id: string;
+            /** Requester Id */
+            requester_id: string;
+            /** Name */
+            name: string | null;
+            /** Task Type */
+            task_type: string;
+            /** Priority */
+            priority: number;
+            /**
+             * Status
+             * @enum {string}
+             */
+            status: "pending" | "active" | "released" | "expired" | "timed_out";
+            /** Message */
+            message: string;
+            error: components["schemas"]["TaskError"] | null;
+            /** Node Id */
+            node_id: string;
+            /** Node Name */
+            node_name: string;
+            /** Provider Id */
+            provider_id: string;
+            allocated_resources: components["schemas"]["AllocatedResources"];
+            placement: components["schemas"]["PlacementConstraints"];
+            /** Members */
+            members: string[];
+            /** Timeout Secs */
+            timeout_secs: number;
+            /** Duration Secs */
+            duration_secs: number;
+            /**
+             * Created At
+             * Format: date-time
+             * @example 2026-12-24T18:00:00Z
+             */
+            created_at: string;
+            /** Granted At */
+            granted_at: string | null;
+            /** Expires At */
+            expires_at: string | null;
+            /** Ended At */
+            ended_at: string | null;
         };
         /**
          * ResourceAmount
@@ -9582,6 +11659,118 @@ export interface components {
             config?: {
                 [key: string]: string;
             };
+        };
+        /**
+         * ResourceRequest
+         * @description A request for capacity.
+         *
+         *     Attributes:
+         *         request_id: Repeating a request with the same ID returns the first one's allocation.
+         *         task_type: Describes the work, for listings.
+         *         priority: As for tasks. The names stand for -100, 0, 100 and 200.
+         *         preemptible: Whether a higher priority may take its capacity, which stops the work in it.
+         *         timeout_secs: How long it may wait for capacity.
+         *         duration_secs: How long the capacity is held, unless the allocation is renewed or released.
+         */
+        ResourceRequest: {
+            /** Request Id */
+            request_id?: string | null;
+            /** Name */
+            name?: string | null;
+            /**
+             * @default {
+             *       "gpu_required": false,
+             *       "gpu_models": [],
+             *       "devices": {},
+             *       "preferred_models": []
+             *     }
+             */
+            required_resources?: components["schemas"]["ResourceRequirements"];
+            /**
+             * Task Type
+             * @default
+             */
+            task_type?: string;
+            /**
+             * Priority
+             * @default 0
+             */
+            priority?: number | ("low" | "normal" | "high" | "critical");
+            /**
+             * Preemptible
+             * @default true
+             */
+            preemptible?: boolean;
+            /**
+             * Timeout Secs
+             * @default 60
+             */
+            timeout_secs?: number;
+            /**
+             * Duration Secs
+             * @default 3600
+             */
+            duration_secs?: number;
+            /**
+             * @default {
+             *       "providers": [],
+             *       "regions": [],
+             *       "labels": {},
+             *       "spread": false,
+             *       "affinity": [],
+             *       "anti_affinity": [],
+             *       "data": []
+             *     }
+             */
+            placement?: components["schemas"]["PlacementConstraintsInput"];
+        };
+        /**
+         * ResourceRequirements
+         * @description What an allocation holds, on one provider. Sizes are in MiB, and null selects the default.
+         *
+         *     Attributes:
+         *         cpu_cores: Defaults to 1.
+         *         memory_mb: Defaults to 256.
+         *         gpu_required: Asks for one GPU, unless `gpus` says more.
+         *         gpus: A share of one GPU, or a number of whole ones.
+         *         gpu_memory_mb: The least memory of each GPU.
+         *         gpu_models: Each GPU must be of one of these models.
+         *         devices: The number of devices of each other kind.
+         *         preferred_models: Prefer the nodes that list these AI models in `agent.supported_models`.
+         */
+        ResourceRequirements: {
+            /** Cpu Cores */
+            cpu_cores?: number | null;
+            /** Memory Mb */
+            memory_mb?: number | null;
+            /** Storage Mb */
+            storage_mb?: number | null;
+            /**
+             * Gpu Required
+             * @default false
+             */
+            gpu_required?: boolean;
+            /** Gpus */
+            gpus?: number | null;
+            /** Gpu Memory Mb */
+            gpu_memory_mb?: number | null;
+            /**
+             * Gpu Models
+             * @default []
+             */
+            gpu_models?: string[];
+            /**
+             * Devices
+             * @default {}
+             */
+            devices?: {
+                [key: string]: number;
+            };
+            /**
+             * Preferred Models
+             * @default []
+             */
+            preferred_models?: string[];
         };
         /**
          * Resources
@@ -10169,6 +12358,61 @@ export interface components {
             };
         };
         /**
+         * Scenario
+         * @description Changes to the present state.
+         *
+         *     Attributes:
+         *         lose: Nodes, by name or ID, and single providers, by ID, that become unreachable.
+         *         add: Providers that appear.
+         *         tasks: Tasks that are submitted.
+         *         policy: Replaces the node's policy. Running work stays where it is.
+         */
+        Scenario: {
+            /**
+             * Lose
+             * @default []
+             */
+            lose?: string[];
+            /**
+             * Add
+             * @default []
+             */
+            add?: components["schemas"]["SimulatedProvider"][];
+            /**
+             * Tasks
+             * @default []
+             */
+            tasks?: components["schemas"]["TaskSpecInput"][];
+            /** Policy */
+            policy?: ("default" | "first-fit" | "bin-pack" | "round-robin" | "least-loaded" | "weighted" | "geographic" | "random" | "performance" | "cost" | "energy") | null;
+        };
+        /**
+         * SchedulerStatus
+         * @description The node's placement policy.
+         *
+         *     Attributes:
+         *         policy: The one in effect.
+         *         configured_policy: The setting `scheduler.policy`.
+         *         is_overridden: A policy that was set through the API replaces the configured one, also after a restart.
+         *         policies: All that can be selected.
+         */
+        SchedulerStatus: {
+            /**
+             * Policy
+             * @enum {string}
+             */
+            policy: "default" | "first-fit" | "bin-pack" | "round-robin" | "least-loaded" | "weighted" | "geographic" | "random" | "performance" | "cost" | "energy";
+            /**
+             * Configured Policy
+             * @enum {string}
+             */
+            configured_policy: "default" | "first-fit" | "bin-pack" | "round-robin" | "least-loaded" | "weighted" | "geographic" | "random" | "performance" | "cost" | "energy";
+            /** Is Overridden */
+            is_overridden: boolean;
+            /** Policies */
+            policies: components["schemas"]["PolicyDescription"][];
+        };
+        /**
          * Scope
          * @description The part of a provider that holds the applications of one origin: the node that first deployed them.
          *
@@ -10251,6 +12495,157 @@ export interface components {
         ServiceCatalog: {
             /** Services */
             services: components["schemas"]["CatalogService"][];
+        };
+        /**
+         * SimulatedProvider
+         * @description An idle Docker engine on a machine of its own, which is registered with this node.
+         */
+        SimulatedProvider: {
+            /**
+             * Id
+             * @example rack-3
+             */
+            id: string;
+            /** Cpu Millis */
+            cpu_millis: number;
+            /** Memory Bytes */
+            memory_bytes: number;
+            /**
+             * Storage Bytes
+             * @default 1099511627776
+             */
+            storage_bytes?: number;
+            /**
+             * Gpus
+             * @default 0
+             */
+            gpus?: number;
+            /**
+             * Gpu Model
+             * @default
+             */
+            gpu_model?: string;
+            /**
+             * Gpu Memory Bytes
+             * @default 0
+             */
+            gpu_memory_bytes?: number;
+            /**
+             * Region
+             * @default
+             */
+            region?: string;
+            /**
+             * Labels
+             * @default {}
+             */
+            labels?: {
+                [key: string]: string;
+            };
+            /**
+             * Pools
+             * @default []
+             */
+            pools?: string[];
+        };
+        /**
+         * SimulatedWorkload
+         * @description The fate of a task, claim, allocation or replica that waits now or that a scenario affects.
+         *
+         *     Attributes:
+         *         id: Its ID, or the application's name.
+         *         name: Its name, if it has one, or the component's.
+         *         replica: Null except for an application.
+         *         source: The provider on which it runs now, if any.
+         *         target: The provider on which it would run, if any.
+         *         devices: The devices that it would get; not computed for an application.
+         *         preempted_by: The ID of the work for which it would be stopped, if any.
+         *         is_hypothetical: It is one of the scenario's tasks.
+         */
+        SimulatedWorkload: {
+            /** Kind */
+            kind: "application" | ("task" | "claim" | "allocation");
+            /** Id */
+            id: string;
+            /**
+             * Name
+             * @default
+             */
+            name: string;
+            /** Replica */
+            replica: number | null;
+            /**
+             * Outcome
+             * @enum {string}
+             */
+            outcome: "moves" | "starts" | "waits" | "lost" | "refused";
+            /**
+             * Source
+             * @default
+             */
+            source: string;
+            /**
+             * Target
+             * @default
+             */
+            target: string;
+            /**
+             * Devices
+             * @default []
+             */
+            devices: components["schemas"]["DeviceGrant"][];
+            /**
+             * Preempted By
+             * @default
+             */
+            preempted_by: string;
+            /**
+             * Reason
+             * @default
+             */
+            reason: string;
+            /**
+             * Is Hypothetical
+             * @default false
+             */
+            is_hypothetical: boolean;
+        };
+        /**
+         * SimulationResult
+         * @description The result of a scenario. Work that keeps running where it is does not appear.
+         *
+         *     Attributes:
+         *         policy: The node's policy in the scenario.
+         *         lost_providers: The IDs of the providers that `Scenario.lose` stands for.
+         *         lost_volumes: The volumes on those providers.
+         *         notes: Limits of this result.
+         */
+        SimulationResult: {
+            /**
+             * Policy
+             * @enum {string}
+             */
+            policy: "default" | "first-fit" | "bin-pack" | "round-robin" | "least-loaded" | "weighted" | "geographic" | "random" | "performance" | "cost" | "energy";
+            /**
+             * Lost Providers
+             * @default []
+             */
+            lost_providers: string[];
+            /**
+             * Workloads
+             * @default []
+             */
+            workloads: components["schemas"]["SimulatedWorkload"][];
+            /**
+             * Lost Volumes
+             * @default []
+             */
+            lost_volumes: components["schemas"]["VolumeRecord"][];
+            /**
+             * Notes
+             * @default []
+             */
+            notes: string[];
         };
         /**
          * SourceEdit
@@ -10396,13 +12791,19 @@ export interface components {
         };
         /**
          * Task
-         * @description A submitted task.
+         * @description A row of the queue.
          *
          *     Attributes:
+         *         kind: Only the kind `task` is subject to `tasks.max_concurrent` and `tasks.timeout`.
+         *         claim: Set exactly for the kind `claim`, which keeps only its last attempts.
          *         spec: As submitted, with the node's defaults filled in, and without `depends_on`.
+         *         terms: Set for the kind `allocation`.
          *         dependencies: The IDs of the tasks that must succeed first.
          *         inputs: The stored files that `spec.inputs` stands for.
          *         index: Its position in an array, from 0.
+         *         array_id: The ID of the first element of its array; empty if it is not part of one.
+         *         gang: The IDs of all members of its gang, by rank; empty if it has none.
+         *         victims: The work that has been preempted for its next attempt, which takes the list into its decision.
          *         fingerprint: A hash of the submission, which detects a reused idempotency key.
          *         message: Why it waits, or what currently hinders it.
          *         error: Why it did not succeed.
@@ -10414,7 +12815,15 @@ export interface components {
              * @example 3f9a1c07be52
              */
             id: string;
+            /**
+             * Kind
+             * @default task
+             * @enum {string}
+             */
+            kind: "task" | "claim" | "allocation";
+            claim: components["schemas"]["ClaimState"] | null;
             spec: components["schemas"]["TaskSpec"];
+            terms: components["schemas"]["AllocationTerms"] | null;
             /**
              * Dependencies
              * @default []
@@ -10430,6 +12839,21 @@ export interface components {
              * @default 0
              */
             index: number;
+            /**
+             * Array Id
+             * @default
+             */
+            array_id: string;
+            /**
+             * Gang
+             * @default []
+             */
+            gang: string[];
+            /**
+             * Victims
+             * @default []
+             */
+            victims: string[];
             /**
              * Fingerprint
              * @default
@@ -10473,6 +12897,9 @@ export interface components {
          *     `outcome` is stored as soon as it is decided, before the instance is stopped or removed. With `is_retained`, the
          *     instance stays until the task is removed. `deployed_at` is stored before the instance is requested, so an attempt
          *     without it has not run. `ports` are published on the provider's host while the attempt runs.
+         *     `devices` are those that it was granted. `instance_id` is the provider's own ID, once the instance has started.
+         *     `preemption` and `failed_member`, the ID of another member of its gang,
+         *     say why it has to stop early. `gang_providers` has the provider of each member, by rank.
          */
         TaskAttempt: {
             /** Number */
@@ -10481,6 +12908,17 @@ export interface components {
             provider_id: string;
             /** Instance */
             instance: string;
+            /**
+             * Quote
+             * @description The price per hour that the provider quoted for it.
+             * @default 0
+             */
+            quote: number;
+            /**
+             * Instance Id
+             * @default
+             */
+            instance_id: string;
             /**
              * Assigned At
              * Format: date-time
@@ -10509,6 +12947,19 @@ export interface components {
              * @default []
              */
             ports: components["schemas"]["PortBinding"][];
+            /**
+             * Devices
+             * @default []
+             */
+            devices: components["schemas"]["DeviceGrant"][];
+            preemption: components["schemas"]["Preemption"] | null;
+            /** Failed Member */
+            failed_member: string | null;
+            /**
+             * Gang Providers
+             * @default []
+             */
+            gang_providers: string[];
         };
         /**
          * TaskError
@@ -10529,6 +12980,32 @@ export interface components {
              * @default
              */
             hint: string;
+        };
+        /**
+         * TaskExplanation
+         * @description The placements of a task, claim or allocation, newest first. `waiting` is set while it waits.
+         */
+        TaskExplanation: {
+            /** Id */
+            id: string;
+            /**
+             * Kind
+             * @enum {string}
+             */
+            kind: "task" | "claim" | "allocation";
+            /**
+             * Name
+             * @default
+             */
+            name: string;
+            /** State */
+            state: ("blocked" | "queued" | "starting" | "running" | "skipped") | ("succeeded" | "failed" | "timed_out" | "stopped" | "lost");
+            /**
+             * Placements
+             * @default []
+             */
+            placements: components["schemas"]["PlacementRecord"][];
+            waiting: components["schemas"]["WaitExplanation"] | null;
         };
         /**
          * TaskFile
@@ -10750,11 +13227,15 @@ export interface components {
          *         secrets: Environment variables whose values are stored secrets, as variable name to secret name.
          *         vm: Options of a virtual machine.
          *         ports: The ports of a virtual machine to publish. The attempt shows their host ports.
+         *         devices: Which GPUs it accepts, and the other devices that it needs.
+         *         allocation: The ID of an allocation in whose capacity it runs, instead of waiting in the queue.
          *         timeout_s: Limit on the run time of each attempt. Zero means none, and null selects `tasks.timeout`.
          *         retries: How often a failed attempt is repeated.
-         *         priority: Higher priorities start first.
+         *         priority: Higher priorities start first, and preempt lower ones if they do not fit otherwise.
+         *         preemptible: Whether it may be stopped for a higher priority. The owner of a peer's provider always may.
          *         cleanup: Remove the instance when the task ends, rather than with the task. Null selects `tasks.cleanup`.
          *         count: Makes an array of this many tasks, each with its own `IARNET_TASK_INDEX`.
+         *         gang: The elements of the array start together or not at all, and fail and are retried together.
          *         depends_on: Tasks that must succeed first: names in the same submission, or IDs.
          *         inputs: What the task finds in the directory `IARNET_INPUT_DIR`.
          *         outputs: Keep the files that the task leaves in the directory `IARNET_OUTPUT_DIR`.
@@ -10825,13 +13306,26 @@ export interface components {
             resources: components["schemas"]["TaskResources"];
             /**
              * @default {
+             *       "gpu_models": [],
+             *       "gpu_memory_bytes": 0,
+             *       "counts": {}
+             *     }
+             */
+            devices: components["schemas"]["DeviceNeeds"];
+            /**
+             * @default {
              *       "providers": [],
              *       "regions": [],
              *       "labels": {},
-             *       "spread": false
+             *       "spread": false,
+             *       "affinity": [],
+             *       "anti_affinity": [],
+             *       "data": []
              *     }
              */
             placement: components["schemas"]["PlacementConstraints"];
+            /** Allocation */
+            allocation: string | null;
             /** Timeout S */
             timeout_s: number | null;
             /**
@@ -10849,6 +13343,11 @@ export interface components {
              * @default 0
              */
             priority: number;
+            /**
+             * Preemptible
+             * @default true
+             */
+            preemptible: boolean;
             /** Cleanup */
             cleanup: boolean | null;
             /**
@@ -10856,6 +13355,11 @@ export interface components {
              * @default 1
              */
             count: number;
+            /**
+             * Gang
+             * @default false
+             */
+            gang: boolean;
             /**
              * Depends On
              * @default []
@@ -11198,6 +13702,19 @@ export interface components {
             /** P95 S */
             p95_s: (number | null)[] | null;
         };
+        /** ValidationError */
+        ValidationError: {
+            /** Location */
+            loc: (string | number)[];
+            /** Message */
+            msg: string;
+            /** Error Type */
+            type: string;
+            /** Input */
+            input: unknown;
+            /** Context */
+            ctx: Record<string, never>;
+        };
         /**
          * Variable
          * @description An environment variable. `component` is null for an application variable, and `value` is null for a secret.
@@ -11329,6 +13846,23 @@ export interface components {
             volumes: components["schemas"]["VolumeView"][];
         };
         /**
+         * VolumeRecord
+         * @description The location of a volume. `epoch` is that of the newest instance that mounted it, or 0 if unknown.
+         */
+        VolumeRecord: {
+            /** App */
+            app: string;
+            /** Key */
+            key: string;
+            /** Provider Id */
+            provider_id: string;
+            /**
+             * Epoch
+             * @default 0
+             */
+            epoch: number;
+        };
+        /**
          * VolumeView
          * @description A volume on a provider.
          *
@@ -11368,6 +13902,42 @@ export interface components {
              * @description Null if the provider did not report it.
              */
             size_bytes: number | null;
+        };
+        /**
+         * WaitExplanation
+         * @description Why work has not started, computed from the present state.
+         *
+         *     Attributes:
+         *         position: Its place in the queue, from 1. Null if it is not in the queue yet.
+         *         ahead: The first of the entries that are served before it.
+         *         rejections: Why each of the closest providers does not take it.
+         *         remedies: Sentences that say what would let it start.
+         */
+        WaitExplanation: {
+            /** Reason */
+            reason: string;
+            /** Position */
+            position: number | null;
+            /**
+             * Queue Length
+             * @default 0
+             */
+            queue_length: number;
+            /**
+             * Ahead
+             * @default []
+             */
+            ahead: components["schemas"]["QueueEntry"][];
+            /**
+             * Rejections
+             * @default []
+             */
+            rejections: components["schemas"]["ProviderRejection"][];
+            /**
+             * Remedies
+             * @default []
+             */
+            remedies: string[];
         };
         /**
          * Workload
@@ -11448,6 +14018,78 @@ export interface components {
              * @default []
              */
             log: string[];
+        };
+        /**
+         * CompatClaimSpec
+         * @description An image and a number of GPUs, which may be a fraction of one.
+         */
+        CompatClaimSpecInput: {
+            /**
+             * Ports
+             * @default []
+             */
+            ports?: components["schemas"]["ClaimPortInput"][];
+            /** Ttl S */
+            ttl_s?: number | null;
+            /** Idle Timeout S */
+            idle_timeout_s?: number | null;
+            /**
+             * Image
+             * @example busybox:stable
+             */
+            image: string;
+            /**
+             * Gpucount
+             * @default 0
+             */
+            gpuCount?: number;
+            /**
+             * Command
+             * @default []
+             */
+            command?: string[];
+            /**
+             * Env
+             * @default {}
+             */
+            env?: {
+                [key: string]: string;
+            };
+            /**
+             * Cpu
+             * @description cores
+             * @default 1
+             */
+            cpu?: number;
+            /**
+             * Memory
+             * @description MiB
+             * @default 256
+             */
+            memory?: number;
+        };
+        /**
+         * ClaimPort
+         * @description A TCP port of the container that the claim's own node forwards, wherever the container runs.
+         *
+         *     Attributes:
+         *         host_port: The port on the node. Null allocates one, which the claim then keeps.
+         *         host_ip: `0.0.0.0` listens on `docker.publish_address`. Nothing authenticates those who connect.
+         */
+        ClaimPortInput: {
+            /**
+             * Port
+             * @example 8888
+             */
+            port: number;
+            /** Host Port */
+            host_port?: number | null;
+            /**
+             * Host Ip
+             * @default 127.0.0.1
+             * @enum {string}
+             */
+            host_ip?: "127.0.0.1" | "0.0.0.0";
         };
         /**
          * RouteBackend
@@ -11539,7 +14181,80 @@ export interface components {
             labels?: {
                 [key: string]: string;
             };
+            /**
+             * @default {
+             *       "weight": 1,
+             *       "performance": 1,
+             *       "core_price": 0,
+             *       "memory_price": 0,
+             *       "gpu_price": 0,
+             *       "datasets": []
+             *     }
+             */
+            attributes?: components["schemas"]["ProviderAttributesInput"];
             limits?: components["schemas"]["ProviderLimitsInput"] | null;
+        };
+        /**
+         * ProviderAttributes
+         * @description What an owner declares about a provider. Nothing is measured, and all nodes must use the same currency.
+         */
+        ProviderAttributesInput: {
+            /**
+             * Weight
+             * @description share of the work under the policy `weighted`
+             * @default 1
+             */
+            weight?: number;
+            /**
+             * Performance
+             * @description speed, relative to other providers
+             * @default 1
+             */
+            performance?: number;
+            /**
+             * Core Watts
+             * @description power that a busy core draws
+             */
+            core_watts?: number | null;
+            /**
+             * Gpu Watts
+             * @description power that a busy GPU draws
+             */
+            gpu_watts?: number | null;
+            /**
+             * Latitude
+             * @description degrees north
+             */
+            latitude?: number | null;
+            /**
+             * Longitude
+             * @description degrees east
+             */
+            longitude?: number | null;
+            /**
+             * Core Price
+             * @description price of a core for an hour
+             * @default 0
+             */
+            core_price?: number;
+            /**
+             * Memory Price
+             * @description price of a GiB of memory for an hour
+             * @default 0
+             */
+            memory_price?: number;
+            /**
+             * Gpu Price
+             * @description price of a GPU for an hour
+             * @default 0
+             */
+            gpu_price?: number;
+            /**
+             * Datasets
+             * @description names of the data that is close to the provider, for `placement.data`
+             * @default []
+             */
+            datasets?: string[];
         };
         /**
          * ProviderLimits
@@ -11564,6 +14279,80 @@ export interface components {
             gpu_millis?: number | null;
         };
         /**
+         * PlacementConstraints
+         * @description Restrictions and preferences for where a workload runs. An empty field restricts nothing.
+         *
+         *     A provider must be one of `providers`, be in one of `regions` and in the `pool`, and have all `labels`.
+         *
+         *     Attributes:
+         *         group: Use only the providers of this group's members. Queued work also starts in the order of its leader.
+         *         spread: Distribute the replicas, or the tasks of an array, evenly over failure domains. True means `node`.
+         *         policy: Replaces the node's policy.
+         *         max_price: The most that one instance may cost per hour. Without `policy`, the lowest quote wins.
+         *         affinity: Prefer providers with these labels (`KEY=VALUE`), and nodes that run these workloads (the name or
+         *             ID of a task, `APP` or `APP/COMPONENT`).
+         *         anti_affinity: Never use providers with these labels, or nodes that run these workloads.
+         *         data: Prefer providers that have these datasets, AI models or volumes (`APP/COMPONENT/VOLUME`).
+         */
+        PlacementConstraintsInput: {
+            /**
+             * Providers
+             * @default []
+             */
+            providers?: string[];
+            /**
+             * Regions
+             * @default []
+             */
+            regions?: string[];
+            /**
+             * Labels
+             * @default {}
+             */
+            labels?: {
+                [key: string]: string;
+            };
+            /** Pool */
+            pool?: string | null;
+            /** Group */
+            group?: string | null;
+            /**
+             * Spread
+             * @default false
+             */
+            spread?: boolean | ("node" | "datacenter" | "region");
+            /** Policy */
+            policy?: ("default" | "first-fit" | "bin-pack" | "round-robin" | "least-loaded" | "weighted" | "geographic" | "random" | "performance" | "cost" | "energy") | null;
+            /** Max Price */
+            max_price?: number | null;
+            /**
+             * Affinity
+             * @default []
+             */
+            affinity?: string[];
+            /**
+             * Anti Affinity
+             * @default []
+             */
+            anti_affinity?: string[];
+            /**
+             * Data
+             * @default []
+             */
+            data?: string[];
+        };
+        /**
+         * CompatBalancing
+         * @description The node's placement policy.
+         */
+        CompatBalancingInput: {
+            /**
+             * Strategy
+             * @enum {string}
+             */
+            strategy: "Default" | "FirstFit" | "BinPack" | "RoundRobin" | "LeastLoaded" | "Weighted" | "Geographic" | "Random" | "Performance" | "Cost" | "Energy";
+        };
+        /**
          * TaskSpec
          * @description The description of a task.
          *
@@ -11574,11 +14363,15 @@ export interface components {
          *         secrets: Environment variables whose values are stored secrets, as variable name to secret name.
          *         vm: Options of a virtual machine.
          *         ports: The ports of a virtual machine to publish. The attempt shows their host ports.
+         *         devices: Which GPUs it accepts, and the other devices that it needs.
+         *         allocation: The ID of an allocation in whose capacity it runs, instead of waiting in the queue.
          *         timeout_s: Limit on the run time of each attempt. Zero means none, and null selects `tasks.timeout`.
          *         retries: How often a failed attempt is repeated.
-         *         priority: Higher priorities start first.
+         *         priority: Higher priorities start first, and preempt lower ones if they do not fit otherwise.
+         *         preemptible: Whether it may be stopped for a higher priority. The owner of a peer's provider always may.
          *         cleanup: Remove the instance when the task ends, rather than with the task. Null selects `tasks.cleanup`.
          *         count: Makes an array of this many tasks, each with its own `IARNET_TASK_INDEX`.
+         *         gang: The elements of the array start together or not at all, and fail and are retried together.
          *         depends_on: Tasks that must succeed first: names in the same submission, or IDs.
          *         inputs: What the task finds in the directory `IARNET_INPUT_DIR`.
          *         outputs: Keep the files that the task leaves in the directory `IARNET_OUTPUT_DIR`.
@@ -11649,13 +14442,26 @@ export interface components {
             resources?: components["schemas"]["TaskResourcesInput"];
             /**
              * @default {
+             *       "gpu_models": [],
+             *       "gpu_memory_bytes": 0,
+             *       "counts": {}
+             *     }
+             */
+            devices?: components["schemas"]["DeviceNeedsInput"];
+            /**
+             * @default {
              *       "providers": [],
              *       "regions": [],
              *       "labels": {},
-             *       "spread": false
+             *       "spread": false,
+             *       "affinity": [],
+             *       "anti_affinity": [],
+             *       "data": []
              *     }
              */
             placement?: components["schemas"]["PlacementConstraintsInput"];
+            /** Allocation */
+            allocation?: string | null;
             /** Timeout S */
             timeout_s?: number | null;
             /**
@@ -11673,6 +14479,11 @@ export interface components {
              * @default 0
              */
             priority?: number;
+            /**
+             * Preemptible
+             * @default true
+             */
+            preemptible?: boolean;
             /** Cleanup */
             cleanup?: boolean | null;
             /**
@@ -11680,6 +14491,11 @@ export interface components {
              * @default 1
              */
             count?: number;
+            /**
+             * Gang
+             * @default false
+             */
+            gang?: boolean;
             /**
              * Depends On
              * @default []
@@ -11756,35 +14572,40 @@ export interface components {
             gpu_millis?: number;
         };
         /**
-         * PlacementConstraints
-         * @description Restrictions on where a component runs. An empty field restricts nothing.
+         * DeviceNeeds
+         * @description The devices that an instance needs. The amount of GPU is `gpu_millis` of its resources.
          *
-         *     A provider must be one of `providers`, be in one of `regions`, and have all `labels`. `spread` distributes the
-         *     replicas evenly over the nodes of the eligible providers.
+         *     Attributes:
+         *         gpu_models: Each GPU must be of one of these models. Whole words are compared, ignoring case: `a100` matches
+         *             `NVIDIA A100-SXM4-40GB`, and `A10` does not.
+         *         gpu_memory_bytes: The least memory of each GPU, including the part that other shares of it use.
+         *         counts: The number of whole devices of each other kind.
          */
-        PlacementConstraintsInput: {
+        DeviceNeedsInput: {
             /**
-             * Providers
+             * Gpu Models
              * @default []
+             * @example [
+             *       "A100",
+             *       "H100"
+             *     ]
              */
-            providers?: string[];
+            gpu_models?: string[];
             /**
-             * Regions
-             * @default []
+             * Gpu Memory Bytes
+             * @default 0
              */
-            regions?: string[];
+            gpu_memory_bytes?: number;
             /**
-             * Labels
+             * Counts
              * @default {}
+             * @example {
+             *       "fpga": 1
+             *     }
              */
-            labels?: {
-                [key: string]: string;
+            counts?: {
+                [key: string]: number;
             };
-            /**
-             * Spread
-             * @default false
-             */
-            spread?: boolean;
         };
         /**
          * TaskInput
@@ -11807,6 +14628,35 @@ export interface components {
             upload?: string | null;
             /** Task */
             task?: string | null;
+        };
+        /**
+         * ClaimSpec
+         * @description The description of a claim.
+         *
+         *     Attributes:
+         *         container: As for a task of type `container`, without the fields for timeouts, retries, arrays, dependencies,
+         *             files and cleanup.
+         */
+        ClaimSpecInput: {
+            /**
+             * Ports
+             * @default []
+             */
+            ports?: components["schemas"]["ClaimPortInput"][];
+            /** Ttl S */
+            ttl_s?: number | null;
+            /** Idle Timeout S */
+            idle_timeout_s?: number | null;
+            /**
+             * @example {
+             *       "command": [
+             *         "sleep",
+             *         "86400"
+             *       ],
+             *       "image": "busybox:stable"
+             *     }
+             */
+            container: components["schemas"]["TaskSpecInput"];
         };
         /**
          * CodecPayloads
@@ -12588,6 +15438,159 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["CompatTaskLog"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    compatListGpuClaims: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["CompatClaim"][];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    compatCreateGpuClaim: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["CompatClaimSpecInput"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            202: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["CompatClaim"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    compatGetGpuClaim: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                claim_id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["CompatClaim"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    compatDeleteGpuClaim: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                claim_id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    compatCreateContainer: {
+        parameters: {
+            query?: {
+                /** @description Time in which the container must start. */
+                timeout_s?: number;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["CompatContainerSpec"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            201: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["CompatContainer"];
                 };
             };
             default: {
@@ -14172,37 +17175,6 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["BuildLogView"];
-                };
-            };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
-        };
-    };
-    getWhy: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path: {
-                app: string;
-                component: string;
-            };
-            cookie?: never;
-        };
-        requestBody?: never;
-        responses: {
-            /** @description Successful Response */
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/json": components["schemas"]["PlacementExplanation"];
                 };
             };
             default: {
@@ -16190,6 +19162,735 @@ export interface operations {
             };
         };
     };
+    listGroups: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["GroupList"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    createGroup: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["CreateGroupBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            201: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Group"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    getGroup: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                group: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Group"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    listGroupMembers: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                group: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["GroupMemberList"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    inviteToGroup: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                group: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["GroupInvitationBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    joinGroup: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                group: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Group"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    leaveGroup: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                group: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    listPools: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["PoolList"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    createPool: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["CreatePoolBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            201: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["PoolStatus"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    getPool: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                pool: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["PoolStatus"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    updatePool: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                pool: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["PoolBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["PoolStatus"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    deletePool: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                pool: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    listAllocations: {
+        parameters: {
+            query?: {
+                /** @description Include the allocations that have ended. */
+                ended?: boolean;
+                limit?: number;
+                /** @description Only allocations that are older than this one. */
+                before?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["AllocationList"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    requestAllocation: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["ResourceRequest"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            202: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ResourceAllocation"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    getAllocation: {
+        parameters: {
+            query?: {
+                /** @description Wait this long while it is pending. */
+                wait_s?: number;
+            };
+            header?: never;
+            path: {
+                allocation_id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ResourceAllocation"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    renewAllocation: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                allocation_id: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["RenewAllocationBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ResourceAllocation"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    releaseAllocation: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                allocation_id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ResourceAllocation"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    getScheduler: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["SchedulerStatus"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    setSchedulerPolicy: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["PolicyBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["SchedulerStatus"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    resetSchedulerPolicy: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["SchedulerStatus"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    compatGetBalancingStrategy: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["CompatBalancing"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    compatSetBalancingStrategy: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["CompatBalancingInput"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["CompatBalancing"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    listGpus: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["DeviceList"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    compatAgentStatus: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["CompatAgentStatus"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
     listTaskTemplates: {
         parameters: {
             query?: never;
@@ -16682,6 +20383,134 @@ export interface operations {
             };
         };
     };
+    listPlacements: {
+        parameters: {
+            query?: {
+                /** @description Only decisions for this kind of workload. */
+                kind?: "application" | ("task" | "claim" | "allocation") | null;
+                limit?: number;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["PlacementList"];
+                };
+            };
+            /** @description Validation Error */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["HTTPValidationError"];
+                };
+            };
+        };
+    };
+    explainTask: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                task_id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["TaskExplanation"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    explainApp: {
+        parameters: {
+            query?: {
+                /** @description Only this component. */
+                component?: string;
+            };
+            header?: never;
+            path: {
+                app: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["AppExplanation"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    simulate: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["Scenario"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["SimulationResult"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
     getTaskFileLimits: {
         parameters: {
             query?: never;
@@ -16798,6 +20627,158 @@ export interface operations {
                 };
                 content: {
                     "application/octet-stream": string;
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    listClaims: {
+        parameters: {
+            query?: {
+                /** @description Only claims that are, or are not, in a final phase. */
+                finished?: boolean;
+                limit?: number;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ClaimList"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    createClaim: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["ClaimSubmission"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            202: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Claim"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    getClaim: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                claim_id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Claim"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    removeClaim: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                claim_id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    releaseClaim: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                claim_id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            202: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Claim"];
                 };
             };
             default: {

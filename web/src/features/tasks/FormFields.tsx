@@ -4,23 +4,32 @@ import { type ReactNode, useId } from "react";
 import { api, unwrap } from "@/api/client";
 import {
   Button,
+  Card,
+  CardBody,
+  CardHeader,
   Checkbox,
+  CopyCliCommand,
   Field,
   IconButton,
   InlineCode,
   Input,
+  Problem,
   QueryState,
   Select,
   Skeleton,
   Textarea,
 } from "@/components";
+import { FieldGroup } from "@/features/resources/FormFields";
+import type { CliArgument } from "@/lib/cli";
 import { formatNumber } from "@/lib/format";
 import {
   checkVariable,
   type FormErrors,
   isApplicable,
+  isInRange,
   NUMBER_RANGES,
   type NumberName,
+  type NumberRange,
   type TaskForm,
   type TextName,
   type Variable,
@@ -46,7 +55,7 @@ interface TextFieldProps {
   className?: string;
 }
 
-/** Show the input for a text or a number, unless it does not apply to the task's type. */
+/** Show the input for a text or a number, unless it does not apply. */
 export function TextField({
   state: { form, errors, change },
   name,
@@ -56,7 +65,7 @@ export function TextField({
   className,
 }: TextFieldProps) {
   const t = useT();
-  if (!isApplicable(name, form.type)) return null;
+  if (!isApplicable(name, form)) return null;
   const range = name in NUMBER_RANGES ? NUMBER_RANGES[name as NumberName] : undefined;
   const problem = errors[name];
   const error =
@@ -80,6 +89,52 @@ export function TextField({
         />
       )}
     </Field>
+  );
+}
+
+interface NumberFieldProps {
+  label: string;
+  hint?: string;
+  placeholder?: string;
+  range: NumberRange;
+  value: string;
+  onChange: (value: string) => void;
+}
+
+/** Show the input for a number that is not part of a task, and its error while it is out of range. */
+export function NumberField({ label, hint, range, onChange, ...input }: NumberFieldProps) {
+  const t = useT();
+  const [min, max, isWhole] = range;
+  const error =
+    !isInRange(input.value, range) && t(isWhole ? "errors.whole" : "errors.range", { min, max: formatNumber(max) });
+  return (
+    <Field label={label} hint={hint} error={error}>
+      <Input {...input} inputMode="decimal" onChange={(event) => onChange(event.target.value)} />
+    </Field>
+  );
+}
+
+/** Show a titled card of fields. */
+export function Section({ title, children }: { title: string; children: ReactNode }) {
+  return (
+    <Card>
+      <CardHeader title={title} />
+      <CardBody className="flex flex-col gap-4 [&_code]:inline-block">{children}</CardBody>
+    </Card>
+  );
+}
+
+/** Show a form's buttons and the error of its submission, at the bottom of the window. */
+export function FormFooter(props: { error: unknown; cli: readonly CliArgument[]; children: ReactNode }) {
+  return (
+    <div className="sticky bottom-3 z-10 flex flex-col gap-2 rounded-xl border bg-raised p-2 shadow-lg">
+      {!!props.error && <Problem error={props.error} className="max-h-[35dvh] overflow-y-auto" />}
+      <div className="flex items-center gap-2">
+        <CopyCliCommand args={props.cli} className="mr-auto max-sm:hidden" />
+        <CopyCliCommand compact args={props.cli} className="mr-auto sm:hidden" />
+        {props.children}
+      </div>
+    </div>
   );
 }
 
@@ -178,6 +233,21 @@ export function VariableFields({ state: { form, errors, change } }: { state: For
         <InlineCode text={t("hints.variables")} />
       </p>
     </div>
+  );
+}
+
+/** Show the fields that replace an image's entrypoint, working directory and user. */
+export function ContainerFields({ state }: { state: FormState }) {
+  const t = useT();
+  const { entrypoint, workingDir, user } = state.form;
+  return (
+    <FieldGroup title={t("form.containerOptions")} startOpen={!!(entrypoint || workingDir || user)}>
+      <div className="grid gap-4 sm:grid-cols-3">
+        <TextField state={state} name="entrypoint" />
+        <TextField state={state} name="workingDir" />
+        <TextField state={state} name="user" />
+      </div>
+    </FieldGroup>
   );
 }
 

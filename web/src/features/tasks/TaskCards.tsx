@@ -1,5 +1,5 @@
 import { useQuery } from "@tanstack/react-query";
-import { useState } from "react";
+import { type ReactNode, useState } from "react";
 import { toProblem } from "@/api/errors";
 import {
   Badge,
@@ -15,13 +15,13 @@ import {
 } from "@/components";
 import { useT } from "./locales";
 import { providersQuery, taskQuery } from "./queries";
-import { RunTime, StateBadge, TaskBadge, TaskSummary } from "./TaskParts";
+import { formatGrants, RunTime, StateBadge, TaskBadge, TaskSummary } from "./TaskParts";
 import type { Task } from "./tasks";
 
 const DEPENDENCY_ROWS = 10;
 
-/** Show each attempt of a task, newest first, with its resource and its outcome. */
-export function AttemptsCard({ task }: { task: Task }) {
+/** Show each attempt of a task or claim, newest first. `badge` is the state of the one without an outcome. */
+export function AttemptsCard({ task, badge }: { task: Pick<Task, "attempts" | "finished_at">; badge: ReactNode }) {
   const t = useT();
   return (
     <Card role="region" aria-label={t("attempts.title")}>
@@ -34,13 +34,15 @@ export function AttemptsCard({ task }: { task: Task }) {
           <li key={attempt.number} className="flex flex-col gap-1 px-4 py-2.5">
             <div className="flex items-center gap-2">
               <span className="font-medium">{t("attempts.number", { number: attempt.number })}</span>
-              {attempt.outcome ? <StateBadge state={attempt.outcome} /> : <TaskBadge task={task} />}
+              {attempt.outcome ? <StateBadge state={attempt.outcome} /> : badge}
               <span className="ml-auto text-[13px]">
                 <RunTime attempt={attempt} />
               </span>
             </div>
             <p className="text-xs text-muted wrap-anywhere">
               {attempt.provider_id} · <RelativeTime time={attempt.assigned_at} />
+              {attempt.devices.length > 0 && ` · ${formatGrants(attempt.devices)}`}
+              {attempt.quote > 0 && ` · ${t("perHour", { price: attempt.quote })}`}
               {attempt.exit_code !== null && ` · ${t("exitCode")} ${attempt.exit_code}`}
               {attempt.is_retained && ` · ${t("attempts.retained", { instance: attempt.instance })}`}
             </p>

@@ -1,30 +1,28 @@
 import { useMutation, useQuery } from "@tanstack/react-query";
 import { Play } from "lucide-react";
-import { type ReactNode, useRef, useState } from "react";
+import { useState } from "react";
 import { useNavigate } from "react-router";
 import { api, unwrap } from "@/api/client";
-import {
-  Alert,
-  Button,
-  Card,
-  CardBody,
-  CardHeader,
-  CopyCliCommand,
-  Field,
-  Problem,
-  SegmentedControl,
-  Select,
-  toast,
-} from "@/components";
-import { FieldGroup } from "@/features/resources/FormFields";
+import { Alert, Button, Field, SegmentedControl, Select, toast } from "@/components";
 import { buildRunCommand } from "./commands";
+import { ArrayFields, CapacityFields, PlacementFields } from "./DemandFields";
 import { FileFields } from "./FileFields";
-import { DependencyChoice, FieldSet, type FormState, ResourceChoice, TextField, VariableFields } from "./FormFields";
+import {
+  ContainerFields,
+  DependencyChoice,
+  FieldSet,
+  FormFooter,
+  type FormState,
+  Section,
+  TextField,
+  VariableFields,
+} from "./FormFields";
 import { buildSpec, type TaskForm, validateForm } from "./form";
 import { useT } from "./locales";
 import { providersQuery, type Template } from "./queries";
 import { TYPE_ICONS } from "./TaskParts";
 import { SaveTemplateDialog } from "./TemplateDialogs";
+import { focusInvalidField, useDraft } from "./useDraft";
 import { useUpload } from "./useUpload";
 
 const TYPES = ["container", "process", "vm"] as const;
@@ -34,13 +32,9 @@ const IMAGE_EXAMPLES = { container: "busybox:stable", process: "", vm: "https://
 export function TaskEditor({ initial, template }: { initial: TaskForm; template?: Template }) {
   const t = useT();
   const navigate = useNavigate();
-  const element = useRef<HTMLFormElement>(null);
-  // The key changes only with the input, so that submitting again after a lost response cannot run the task twice.
-  const [{ form, key }, setDraft] = useState(() => ({ form: initial, key: createIdempotencyKey() }));
+  const { form, key, edit } = useDraft(initial);
   const [isChecked, setChecked] = useState(false);
   const [isSaving, setSaving] = useState(false);
-  const edit = (describe: (current: TaskForm) => Partial<TaskForm>) =>
-    setDraft((draft) => ({ form: { ...draft.form, ...describe(draft.form) }, key: createIdempotencyKey() }));
   const upload = useUpload((input) =>
     edit(({ inputs }) => ({ inputs: [...inputs.filter(({ name }) => name !== input.name), input] })),
   );
@@ -62,17 +56,11 @@ export function TaskEditor({ initial, template }: { initial: TaskForm; template?
     setChecked(true);
     if (!Object.keys(validateForm(form)).length) return action();
     submit.reset();
-    requestAnimationFrame(() => {
-      const control = element.current?.querySelector<HTMLElement>("[aria-invalid=true]");
-      control?.closest("details")?.setAttribute("open", "");
-      control?.focus({ preventScroll: true });
-      control?.scrollIntoView({ block: "center" });
-    });
+    focusInvalidField();
   }
 
   return (
     <form
-      ref={element}
       className="flex flex-col gap-4 **:scroll-mb-24"
       onSubmit={(event) => {
         event.preventDefault();
@@ -94,20 +82,13 @@ export function TaskEditor({ initial, template }: { initial: TaskForm; template?
           <SchedulingSection state={state} />
         </div>
       </div>
-      <div className="sticky bottom-3 z-10 flex flex-col gap-2 rounded-xl border bg-raised p-2 shadow-lg">
-        {submit.error && <Problem error={submit.error} className="max-h-[35dvh] overflow-y-auto" />}
-        <div className="flex items-center gap-2">
-          <CopyCliCommand args={buildRunCommand(spec)} className="max-sm:hidden" />
-          <CopyCliCommand compact args={buildRunCommand(spec)} className="sm:hidden" />
-          <Button className="ml-auto" onClick={() => runIfValid(() => setSaving(true))}>
-            {t("templates.save")}
-          </Button>
-          <Button type="submit" variant="primary" loading={submit.isPending} disabled={upload.isPending}>
-            <Play />
-            {t("form.submit")}
-          </Button>
-        </div>
-      </div>
+      <FormFooter error={submit.error} cli={buildRunCommand(spec)}>
+        <Button onClick={() => runIfValid(() => setSaving(true))}>{t("templates.save")}</Button>
+        <Button type="submit" variant="primary" loading={submit.isPending} disabled={upload.isPending}>
+          <Play />
+          {t("form.submit")}
+        </Button>
+      </FormFooter>
       {isSaving && <SaveTemplateDialog spec={spec} original={template} onClose={() => setSaving(false)} />}
     </form>
   );
@@ -147,18 +128,7 @@ function WorkloadSection({ state }: { state: FormState }) {
       <TextField state={state} name="command" rows={2} hint={t(`commandHints.${type}`)} />
       <TextField state={state} name="cloudInit" rows={3} placeholder="#cloud-config" hint={t("hints.cloudInit")} />
       <TextField state={state} name="ports" placeholder="22, 8080:80" hint={t("hints.ports")} />
-      {type === "container" && (
-        <FieldGroup
-          title={t("form.containerOptions")}
-          startOpen={!!(state.form.entrypoint || state.form.workingDir || state.form.user)}
-        >
-          <div className="grid gap-4 sm:grid-cols-3">
-            <TextField state={state} name="entrypoint" />
-            <TextField state={state} name="workingDir" />
-            <TextField state={state} name="user" />
-          </div>
-        </FieldGroup>
-      )}
+      {type === "container" && <ContainerFields state={state} />}
     </Section>
   );
 }
@@ -168,12 +138,7 @@ function LimitsSection({ state }: { state: FormState }) {
   const { form, change } = state;
   return (
     <Section title={t("limits")}>
-      <div className="grid grid-cols-2 gap-4 sm:grid-cols-4">
-        <TextField state={state} name="cpu" placeholder="1" />
-        <TextField state={state} name="memory" placeholder="256" />
-        <TextField state={state} name="disk" placeholder={t("unlimited")} />
-        <TextField state={state} name="gpu" placeholder="0" />
-      </div>
+      <CapacityFields state={state} />
       <div className="grid grid-cols-2 gap-4">
         <TextField state={state} name="timeout" placeholder={t("nodeDefault")} hint={t("hints.timeout")} />
         <TextField state={state} name="gracePeriod" placeholder="10" hint={t("hints.gracePeriod")} />
@@ -195,7 +160,6 @@ function LimitsSection({ state }: { state: FormState }) {
 
 function SchedulingSection({ state }: { state: FormState }) {
   const t = useT();
-  const { providers, regions, labels } = state.form;
   return (
     <Section title={t("form.scheduling")}>
       <div className="grid gap-4 sm:grid-cols-3">
@@ -203,28 +167,9 @@ function SchedulingSection({ state }: { state: FormState }) {
         <TextField state={state} name="retries" placeholder="0" hint={t("hints.retries")} />
         <TextField state={state} name="count" placeholder="1" hint={t("hints.count")} />
       </div>
+      <ArrayFields state={state} />
       <DependencyChoice state={state} />
-      <FieldGroup title={t("form.placement")} startOpen={!!(providers.length || regions || labels)}>
-        <ResourceChoice state={state} />
-        <div className="grid gap-4 sm:grid-cols-2">
-          <TextField state={state} name="regions" hint={t("hints.regions")} />
-          <TextField state={state} name="labels" rows={2} hint={t("hints.labels")} />
-        </div>
-      </FieldGroup>
+      <PlacementFields state={state} />
     </Section>
   );
-}
-
-function Section({ title, children }: { title: string; children: ReactNode }) {
-  return (
-    <Card>
-      <CardHeader title={title} />
-      <CardBody className="flex flex-col gap-4 [&_code]:inline-block">{children}</CardBody>
-    </Card>
-  );
-}
-
-/** `crypto.randomUUID` is missing on plain HTTP, except on loopback. */
-function createIdempotencyKey(): string {
-  return crypto.getRandomValues(new Uint32Array(4)).join("-");
 }

@@ -6,13 +6,19 @@ import { useT } from "./locales";
 import type { Task } from "./tasks";
 import { useTaskLog } from "./useTaskLog";
 
-/** Show a task's output as it arrives. With several attempts, each line names its own. */
-export function TaskLog({ task }: { task: Task }) {
+interface TaskLogProps {
+  task: Pick<Task, "id" | "attempts" | "finished_at">;
+  kind: "task" | "vm" | "claim";
+}
+
+/** Show the output of a task or claim as it arrives. With several attempts, each line names its own. */
+export function TaskLog({ task, kind }: TaskLogProps) {
   const t = useT();
   const log = useTaskLog(task.id);
   const [attempt, setAttempt] = useQueryParam("attempt");
   const [search, setSearch] = useQueryParam("search");
-  const count = task.attempts.length;
+  // A claim keeps only its last attempts, but the output of all.
+  const count = task.attempts.at(-1)?.number ?? 0;
   const sources = useMemo(() => Array.from({ length: count }, (_, index) => `#${index + 1}`), [count]);
   const chosen = sources.includes(`#${attempt}`) ? attempt : "";
   const filter = useMemo(() => (chosen ? (line: LogLine) => line.component === `#${chosen}` : undefined), [chosen]);
@@ -22,7 +28,7 @@ export function TaskLog({ task }: { task: Task }) {
     <>
       {!!log.error && <Problem error={log.error} />}
       <LogViewer
-        title={t(task.spec.type === "vm" ? "log.console" : "log.title")}
+        title={t(kind === "vm" ? "log.console" : "log.title")}
         label={t("log.title")}
         lines={log.lines}
         sources={sources}
@@ -52,7 +58,7 @@ export function TaskLog({ task }: { task: Task }) {
             <CopyCliCommand
               compact
               className="max-sm:hidden"
-              args={["tasks", "logs", task.id, !task.finished_at && "--follow"]}
+              args={[kind === "claim" ? "claims" : "tasks", "logs", task.id, !task.finished_at && "--follow"]}
             />
           </>
         }

@@ -1,12 +1,11 @@
 import { useQuery } from "@tanstack/react-query";
 import { RotateCw, Square, Trash2 } from "lucide-react";
 import { useState } from "react";
-import { Link, useNavigate, useParams } from "react-router";
+import { Link, Navigate, useNavigate, useParams } from "react-router";
 import { toProblem } from "@/api/errors";
 import {
   Alert,
   Button,
-  CopyButton,
   InlineCode,
   LoadingState,
   Page,
@@ -19,12 +18,12 @@ import {
 import { useT } from "./locales";
 import { OutputsCard } from "./OutputsCard";
 import { taskQuery } from "./queries";
-import { SpecCard } from "./SpecCard";
+import { TaskSpecCard } from "./SpecCard";
 import { type PendingAction, TaskActionDialog } from "./TaskActions";
 import { AttemptsCard, DependenciesCard, PortsCard } from "./TaskCards";
 import { TaskLog } from "./TaskLog";
-import { BackLink, RunTime, TaskBadge } from "./TaskParts";
-import { getTaskName, type Task } from "./tasks";
+import { BackLink, CopyableId, Facts, RunTime, TaskBadge, WhyButton } from "./TaskParts";
+import { getTaskName, getWorkloadPath, type Task } from "./tasks";
 
 /** Show a task: its state, output, attempts, dependencies and specification. */
 export default function TaskPage() {
@@ -33,6 +32,7 @@ export default function TaskPage() {
   const query = useQuery(taskQuery(id));
   const [pending, setPending] = useState<PendingAction>();
   const task = query.error && toProblem(query.error).status === 404 ? undefined : query.data;
+  if (task && task.kind !== "task") return <Navigate replace to={getWorkloadPath(task.kind, id)} />;
   return (
     <Page key={id}>
       <BackLink />
@@ -55,36 +55,23 @@ function TaskHeader({ task, onAction }: { task: Task; onAction: (pending: Pendin
   const t = useT();
   const action = task.finished_at ? "delete" : "stop";
   const attempt = task.attempts.at(-1);
-  const id = (
-    <span className="inline-flex items-center">
-      <code>{task.id}</code>
-      <CopyButton text={task.id} label={t("copyId")} className="-my-1.5 -mr-2" />
-    </span>
-  );
+  const isWaiting = task.state === "queued" || task.state === "blocked";
   const facts = [
-    { label: "ID", value: id },
+    { label: "ID", value: <CopyableId id={task.id} /> },
     { label: t("exitCode"), value: task.exit_code !== null && String(task.exit_code) },
     { label: t("resource"), value: attempt?.provider_id },
     { label: t("runTime"), value: attempt?.started_at && <RunTime attempt={attempt} /> },
     { label: t("submitted"), value: <RelativeTime time={task.created_at} /> },
     { label: t("actor"), value: task.actor },
-  ].filter(({ value }) => value);
+  ];
   return (
     <PageHeader
       title={getTaskName(task)}
       badge={<TaskBadge task={task} />}
-      description={
-        <dl className="flex flex-wrap gap-x-4 gap-y-1 text-xs">
-          {facts.map(({ label, value }) => (
-            <div key={label} className="flex items-center gap-1.5">
-              <dt>{label}</dt>
-              <dd className="text-fg wrap-anywhere">{value}</dd>
-            </div>
-          ))}
-        </dl>
-      }
+      description={<Facts items={facts} />}
       actions={
         <>
+          {(isWaiting || attempt) && <WhyButton id={task.id} isWaiting={isWaiting} />}
           <Button asChild>
             <Link to={`/tasks/new?from=${task.id}`}>
               <RotateCw />
@@ -110,14 +97,16 @@ function TaskDetails({ task }: { task: Task }) {
     <>
       <Notice task={task} />
       <PortsCard task={task} />
-      {(task.attempts.length > 0 || !task.finished_at) && <TaskLog task={task} />}
+      {(task.attempts.length > 0 || !task.finished_at) && (
+        <TaskLog task={task} kind={task.spec.type === "vm" ? "vm" : "task"} />
+      )}
       <div className="grid items-start gap-4 xl:grid-cols-2">
         <div className="flex min-w-0 flex-col gap-4">
           {task.spec.outputs && <OutputsCard task={task} />}
-          <AttemptsCard task={task} />
+          <AttemptsCard task={task} badge={<TaskBadge task={task} />} />
           {task.dependencies.length > 0 && <DependenciesCard ids={task.dependencies} />}
         </div>
-        <SpecCard task={task} />
+        <TaskSpecCard task={task} />
       </div>
     </>
   );

@@ -1,6 +1,8 @@
-import { Box, ChevronLeft, Monitor, Plus, SquareTerminal } from "lucide-react";
+import { Box, ChevronLeft, CircleHelp, Monitor, Plus, SquareTerminal } from "lucide-react";
+import type { ReactNode } from "react";
 import { Link } from "react-router";
-import { Badge, Button, InlineCode, StatusDot, type Tone } from "@/components";
+import type { Schemas } from "@/api/client";
+import { Badge, Button, CopyButton, InlineCode, StatusDot, type Tone } from "@/components";
 import { useNodeTime } from "@/features/deployments/time";
 import { useLanguage } from "@/i18n";
 import { cn } from "@/lib/cn";
@@ -111,13 +113,60 @@ export function NewTaskButton({ variant }: { variant?: "primary" }) {
   );
 }
 
-/** Show a link back to the list, above a page's header. */
-export function BackLink() {
+/** Show a link to the explanation of where a task, claim or allocation was placed, or of why it waits. */
+export function WhyButton({ id, isWaiting, size }: { id: string; isWaiting: boolean; size?: "sm" }) {
   const t = useT();
   return (
-    <Link to="/tasks" className="-mb-3 -ml-1 inline-flex w-fit items-center gap-0.5 text-xs text-muted hover:text-fg">
+    <Button asChild size={size}>
+      <Link to={`/scheduling/why/${id}`}>
+        <CircleHelp />
+        {t(isWaiting ? "whyWaiting" : "whyHere")}
+      </Link>
+    </Button>
+  );
+}
+
+/** Format granted devices, each with its share unless it is whole: `gpu0, gpu1 (0.5)`. */
+export function formatGrants(grants: readonly Schemas["DeviceGrant"][]): string {
+  return grants
+    .map(({ device_id, millis }) => (millis < 1000 ? `${device_id} (${millis / 1000})` : device_id))
+    .join(", ");
+}
+
+/** Show the labeled values that are set in one line, such as below a page's title. */
+export function Facts({ items }: { items: readonly { label: string; value: ReactNode }[] }) {
+  return (
+    <dl className="flex flex-wrap gap-x-4 gap-y-1 text-xs text-muted">
+      {items
+        .filter(({ value }) => value)
+        .map(({ label, value }) => (
+          <div key={label} className="flex items-center gap-1.5">
+            <dt className="shrink-0">{label}</dt>
+            <dd className="text-fg wrap-anywhere">{value}</dd>
+          </div>
+        ))}
+    </dl>
+  );
+}
+
+/** Show an ID with a button that copies it. */
+export function CopyableId({ id }: { id: string }) {
+  const t = useT();
+  return (
+    <span className="inline-flex items-center">
+      <code>{id}</code>
+      <CopyButton text={id} label={t("copyId")} className="-my-1.5 -mr-2" />
+    </span>
+  );
+}
+
+/** Show a link back to a list, by default that of the tasks, above a page's header. */
+export function BackLink({ to = "/tasks", label }: { to?: string; label?: string }) {
+  const t = useT();
+  return (
+    <Link to={to} className="-mb-3 -ml-1 inline-flex w-fit items-center gap-0.5 text-xs text-muted hover:text-fg">
       <ChevronLeft className="size-3.5" />
-      {t("title")}
+      {label ?? t("title")}
     </Link>
   );
 }

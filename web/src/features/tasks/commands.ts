@@ -13,18 +13,14 @@ export function buildListCommand(filter: Filter, search: string): CliArgument[] 
 
 /** Return the arguments of `iarnet run`. Uploads and cloud-init data appear as the names of local files. */
 export function buildRunCommand(spec: SpecInput): CliArgument[] {
-  const { type, resources = {}, placement = {}, vm = {}, inputs = [] } = spec;
+  const { type, placement = {}, vm = {}, inputs = [] } = spec;
   // `--entrypoint` takes only the program, so its arguments precede the command.
   const [program = "", ...leading] = spec.entrypoint ?? [];
   const command = [...leading, ...(spec.command ?? [])];
   return [
     "run",
     ...option("--type", type === "container" ? undefined : type),
-    ...option("--name", spec.name),
-    ...option("--cpu", resources.cpu_millis && resources.cpu_millis / 1000),
-    ...option("--memory", formatSize(resources.memory_bytes)),
-    ...option("--storage", formatSize(resources.storage_bytes)),
-    ...option("--gpu", resources.gpu_millis ? resources.gpu_millis / 1000 : undefined),
+    ...buildDemandOptions(spec),
     ...repeat("--env", formatPairs(spec.env)),
     ...repeat("--secret", formatPairs(spec.secrets)),
     ...option("--entrypoint", spec.entrypoint && program),
@@ -40,22 +36,50 @@ export function buildRunCommand(spec: SpecInput): CliArgument[] {
     ...option("--timeout", formatSeconds(spec.timeout_s)),
     ...option("--stop-grace-period", formatSeconds(spec.stop_grace_period_s)),
     ...option("--retries", spec.retries || undefined),
-    ...option("--priority", spec.priority || undefined),
     ...option("--count", spec.count === 1 ? undefined : spec.count),
+    spec.gang && "--gang",
+    ...option("--spread", placement.spread === true ? "node" : placement.spread || undefined),
     typeof spec.cleanup === "boolean" && (spec.cleanup ? "--cleanup" : "--no-cleanup"),
-    ...repeat("--provider", placement.providers),
-    ...repeat("--region", placement.regions),
-    ...repeat("--label", formatPairs(placement.labels)),
+    ...option("--allocation", spec.allocation),
+    ...repeat("--affinity", placement.affinity),
+    ...repeat("--anti-affinity", placement.anti_affinity),
+    ...repeat("--data", placement.data),
     ...repeat("--depends-on", spec.depends_on),
     ...(type === "process" ? [command[0] ?? "PROGRAM", ...command.slice(1)] : [spec.image || "IMAGE", ...command]),
   ];
 }
 
-function option(name: string, value: string | number | null | undefined): CliArgument[] {
+/** Return the options that the commands for tasks, claims and allocations share. */
+export function buildDemandOptions(spec: SpecInput): CliArgument[] {
+  const { resources = {}, devices = {}, placement = {} } = spec;
+  return [
+    ...option("--name", spec.name),
+    ...option("--cpu", resources.cpu_millis && resources.cpu_millis / 1000),
+    ...option("--memory", formatSize(resources.memory_bytes)),
+    ...option("--storage", formatSize(resources.storage_bytes)),
+    ...option("--gpus", resources.gpu_millis ? resources.gpu_millis / 1000 : undefined),
+    ...repeat("--gpu-model", devices.gpu_models),
+    ...option("--gpu-memory", formatSize(devices.gpu_memory_bytes)),
+    ...repeat("--device", formatPairs(devices.counts)),
+    ...option("--priority", spec.priority || undefined),
+    spec.preemptible === false && "--no-preemptible",
+    ...repeat("--provider", placement.providers),
+    ...repeat("--region", placement.regions),
+    ...repeat("--label", formatPairs(placement.labels)),
+    ...option("--pool", placement.pool),
+    ...option("--group", placement.group),
+    ...option("--policy", placement.policy),
+    ...option("--max-price", placement.max_price),
+  ];
+}
+
+/** Return an option with its value, or nothing if there is no value. */
+export function option(name: string, value: string | number | null | undefined): CliArgument[] {
   return value === null || value === undefined ? [] : [name, value];
 }
 
-function repeat(name: string, values: readonly string[] = []): CliArgument[] {
+/** Return an option once for each value. */
+export function repeat(name: string, values: readonly string[] = []): CliArgument[] {
   return values.flatMap((value) => [name, value]);
 }
 
@@ -64,6 +88,7 @@ function formatSize(bytes: number | undefined): string | undefined {
   return bytes % MIB ? `${bytes}B` : `${bytes / MIB}Mi`;
 }
 
-function formatSeconds(seconds: number | null | undefined): string | undefined {
+/** Format seconds as the value of an option. */
+export function formatSeconds(seconds: number | null | undefined): string | undefined {
   return typeof seconds === "number" ? `${seconds}s` : undefined;
 }

@@ -6,6 +6,7 @@ import { splitCommand } from "@/features/terminal/command";
 import { formatCommand, type TaskSpec } from "./tasks";
 
 const MIB = 2 ** 20;
+const GIB = 2 ** 30;
 
 /** The numeric fields, each with its minimum, its maximum and whether it is whole. An empty field means the default. */
 export const NUMBER_RANGES = {
@@ -13,6 +14,8 @@ export const NUMBER_RANGES = {
   memory: [8, 1e9, false],
   disk: [0, 1e9, false],
   gpu: [0, 1000, false],
+  gpuMemory: [0, 1e6, false],
+  maxPrice: [0, 1e9, false],
   timeout: [0, 365 * 86400, false],
   bootTimeout: [0, 86400, false],
   gracePeriod: [0, 120, false],
@@ -32,10 +35,19 @@ const TEXT_FIELDS = [
   "ports",
   "regions",
   "labels",
+  "gpuModels",
+  "devices",
+  "allocation",
+  "pool",
+  "group",
+  "affinity",
+  "antiAffinity",
+  "data",
 ] as const;
 
 export type NumberName = keyof typeof NUMBER_RANGES;
 export type TextName = (typeof TEXT_FIELDS)[number];
+export type NumberRange = readonly [min: number, max: number, isWhole: boolean];
 export type SpecInput = Schemas["TaskSpecInput"];
 
 /** An environment variable. The `value` of a secret one is the name of a stored secret. */
@@ -45,7 +57,7 @@ export interface Variable {
   isSecret: boolean;
 }
 
-/** CPU is in cores, memory and disk are in MiB, and times are in seconds. */
+/** CPU is in cores, memory and disk are in MiB, GPU memory is in GiB, and times are in seconds. */
 export interface TaskForm extends Record<NumberName | TextName, string> {
   type: TaskSpec["type"];
   cleanup: "" | "true" | "false";
@@ -54,9 +66,25 @@ export interface TaskForm extends Record<NumberName | TextName, string> {
   dependencies: readonly string[];
   inputs: readonly Schemas["TaskInputInput"][];
   outputs: boolean;
+  policy: NonNullable<TaskSpec["placement"]["policy"]> | "";
+  spread: Exclude<TaskSpec["placement"]["spread"], boolean> | "";
+  gang: boolean;
+  preemptible: boolean;
 }
 
-type Message = "required" | "name" | "quote" | "range" | "ports" | "labels" | "cloudInit" | "variables" | "secret";
+type Message =
+  | "required"
+  | "name"
+  | "quote"
+  | "range"
+  | "ports"
+  | "labels"
+  | "cloudInit"
+  | "variables"
+  | "secret"
+  | "share"
+  | "noGpu"
+  | "devices";
 export type FormErrors = Partial<Record<keyof TaskForm, Message>>;
 
 const NUMBER_NAMES = Object.keys(NUMBER_RANGES) as NumberName[];
@@ -71,22 +99,36 @@ export const EMPTY_FORM: TaskForm = {
   dependencies: [],
   inputs: [],
   outputs: false,
+  policy: "",
+  spread: "",
+  gang: false,
+  preemptible: true,
 };
 
 const TYPE_FIELDS: Record<TaskForm["type"], readonly (keyof TaskForm)[]> = {
-  container: ["image", "entrypoint", "workingDir", "user"],
+  container: ["image", "entrypoint", "workingDir", "user", "gpu", "gpuModels", "gpuMemory", "devices"],
   process: [],
   vm: ["image", "cloudInit", "ports", "bootTimeout"],
 };
 
-/** Return whether a field applies to a type of task. */
-export function isApplicable(name: keyof TaskForm, type: TaskForm["type"]): boolean {
+const ARRAY_FIELDS: readonly (keyof TaskForm)[] = ["gang", "spread"];
+const PLACEMENT_FIELDS: readonly (keyof TaskForm)[] = [
+  ...ARRAY_FIELDS,
+  ...(["providers", "regions", "labels", "pool", "group", "policy", "maxPrice"] as const),
+  ...(["affinity", "antiAffinity", "data", "preemptible"] as const),
+];
+
+/** Return whether a field applies, given the task's type, its array size and its allocation. */
+export function isApplicable(name: keyof TaskForm, { type, count, allocation }: TaskForm): boolean {
+  // An allocation has already been placed, and is preempted as a whole.
+  if (allocation && PLACEMENT_FIELDS.includes(name)) return false;
+  if (ARRAY_FIELDS.includes(name)) return Number(count) > 1;
   return TYPE_FIELDS[type].includes(name) || !Object.values(TYPE_FIELDS).some((names) => names.includes(name));
 }
 
 /** Return the input that describes a specification. */
 export function fillForm(spec: TaskSpec): TaskForm {
-  const { resources, placement } = spec;
+  const { resources, devices, placement } = spec;
   const show = (value: number | null, unit = 1) => (value === null ? "" : String(value / unit));
   const listVariables = (values: Record<string, string>, isSecret: boolean) =>
     Object.entries(values).map(([name, value]) => ({ name, value, isSecret }));
@@ -106,6 +148,9 @@ export function fillForm(spec: TaskSpec): TaskForm {
     memory: show(resources.memory_bytes, MIB),
     disk: show(resources.storage_bytes || null, MIB),
     gpu: show(resources.gpu_millis || null, 1000),
+    gpuModels: devices.gpu_models.join(", "),
+    gpuMemory: show(devices.gpu_memory_bytes || null, GIB),
+    devices: formatPairs(devices.counts).join(", "),
     timeout: show(spec.timeout_s),
     gracePeriod: show(spec.stop_grace_period_s),
     retries: show(spec.retries || null),
@@ -116,13 +161,24 @@ export function fillForm(spec: TaskSpec): TaskForm {
     providers: placement.providers,
     regions: placement.regions.join(", "),
     labels: formatPairs(placement.labels).join("\n"),
+    allocation: spec.allocation ?? "",
+    pool: placement.pool ?? "",
+    group: placement.group ?? "",
+    policy: placement.policy ?? "",
+    maxPrice: show(placement.max_price),
+    affinity: placement.affinity.join(", "),
+    antiAffinity: placement.anti_affinity.join(", "),
+    data: placement.data.join(", "),
+    spread: placement.spread === true ? "node" : placement.spread || "",
+    gang: spec.gang,
+    preemptible: spec.preemptible,
     dependencies: spec.depends_on,
     inputs: spec.inputs,
     outputs: spec.outputs,
   };
 }
 
-/** Return the problems of the input, by field. Fields that do not apply to its type are ignored. */
+/** Return the problems of the input, by field. Fields that do not apply are ignored. */
 export function validateForm(input: TaskForm): FormErrors {
   const form = clearInapplicable(input);
   const errors: FormErrors = {};
@@ -133,17 +189,24 @@ export function validateForm(input: TaskForm): FormErrors {
     if (!splitCommand(form[name])) errors[name] = "quote";
   }
   for (const name of NUMBER_NAMES) {
-    const [min, max, isWhole] = NUMBER_RANGES[name];
-    const value = Number(form[name]);
-    const isValid = value >= min && value <= max && (!isWhole || Number.isInteger(value));
-    if (form[name].trim() && !isValid) errors[name] = "range";
+    if (!isInRange(form[name], NUMBER_RANGES[name])) errors[name] = "range";
   }
+  const gpus = Number(form.gpu);
+  if (gpus > 1 && !Number.isInteger(gpus)) errors.gpu ??= "share";
+  if (!gpus && (form.gpuModels.trim() || Number(form.gpuMemory))) errors.gpu ??= "noGpu";
+  if (!parseDeviceCounts(form.devices)) errors.devices = "devices";
   if (splitList(form.ports).some((text) => !parsePort(text))) errors.ports = "ports";
   if (!parseLabels(form.labels)) errors.labels = "labels";
   if (form.cloudInit.trim() && !/^#(cloud-config\r?\n|!)/.test(form.cloudInit)) errors.cloudInit = "cloudInit";
   const invalid = form.variables.map((_, index) => checkVariable(form.variables, index)).find(Boolean);
   if (invalid) errors.variables = invalid;
   return errors;
+}
+
+/** Return whether text is empty or a number in the range. */
+export function isInRange(text: string, [min, max, isWhole]: NumberRange): boolean {
+  const value = Number(text);
+  return !text.trim() || (value >= min && value <= max && (!isWhole || Number.isInteger(value)));
 }
 
 /** Return whether text is valid as the name of a task or a template. */
@@ -189,11 +252,27 @@ export function buildSpec(input: TaskForm): SpecInput {
       storage_bytes: scale("disk", MIB),
       gpu_millis: scale("gpu", 1000),
     },
+    devices: {
+      gpu_models: splitList(form.gpuModels),
+      gpu_memory_bytes: scale("gpuMemory", GIB),
+      counts: parseDeviceCounts(form.devices) ?? {},
+    },
     placement: {
       providers: [...form.providers],
       regions: splitList(form.regions),
       labels: parseLabels(form.labels) ?? {},
+      pool: form.pool || undefined,
+      group: form.group || undefined,
+      policy: form.policy || undefined,
+      max_price: read("maxPrice"),
+      affinity: splitList(form.affinity),
+      anti_affinity: splitList(form.antiAffinity),
+      data: splitList(form.data),
+      spread: form.spread || undefined,
     },
+    allocation: form.allocation || undefined,
+    gang: form.gang,
+    preemptible: form.preemptible,
     timeout_s: read("timeout"),
     stop_grace_period_s: read("gracePeriod"),
     retries: read("retries"),
@@ -220,21 +299,33 @@ export function formatPort({ port, host_port, host_ip }: Schemas["ForwardedPortI
 }
 
 /** Format a mapping as a list of `key=value`. */
-export function formatPairs(pairs: Readonly<Record<string, string>> = {}): string[] {
+export function formatPairs(pairs: Readonly<Record<string, string | number>> = {}): string[] {
   return Object.entries(pairs).map(([key, value]) => `${key}=${value}`);
 }
 
-function parsePort(text: string): Schemas["ForwardedPortInput"] | null {
+/** Parse a port in the format of `formatPort`. Return null if it is invalid. */
+export function parsePort(text: string): Schemas["ForwardedPortInput"] | null {
   const [, host_ip, hostPort, port] = /^(?:(?:(\d+(?:\.\d+){3}):)?(\d*):)?(\d+)$/.exec(text) ?? [];
   const isValid = port && [port, hostPort || port].map(Number).every((number) => number >= 1 && number <= 65535);
   return isValid ? { port: Number(port), host_port: Number(hostPort) || undefined, host_ip } : null;
 }
 
-function splitList(text: string): string[] {
+function parseDeviceCounts(text: string): Record<string, number> | null {
+  const counts = new Map<string, number>();
+  for (const item of splitList(text)) {
+    const [, kind, count] = /^([a-z][a-z0-9-]{0,31})=([1-9]\d{0,3})$/.exec(item) ?? [];
+    if (!kind || kind === "gpu" || counts.has(kind)) return null;
+    counts.set(kind, Number(count));
+  }
+  return Object.fromEntries(counts);
+}
+
+/** Split text at commas, and drop the empty items. */
+export function splitList(text: string): string[] {
   return text.split(",").flatMap((item) => item.trim() || []);
 }
 
 function clearInapplicable(form: TaskForm): TaskForm {
-  const others = [...NUMBER_NAMES, ...TEXT_FIELDS].filter((name) => !isApplicable(name, form.type));
-  return { ...form, ...Object.fromEntries(others.map((name) => [name, ""])) };
+  const others = Object.entries(EMPTY_FORM).filter(([name]) => !isApplicable(name as keyof TaskForm, form));
+  return { ...form, ...Object.fromEntries(others) };
 }

@@ -18,7 +18,23 @@ const SPEC: TaskSpec = {
   vm: { cloud_init: "", boot_timeout_s: null },
   ports: [],
   resources: { cpu_millis: 70, memory_bytes: 100_000_000, storage_bytes: 2 ** 30, gpu_millis: 500 },
-  placement: { providers: ["box"], regions: ["eu", "us"], labels: { disk: "ssd" }, spread: false },
+  devices: { gpu_models: ["A100", "H100"], gpu_memory_bytes: 1.5 * 2 ** 30, counts: { fpga: 2 } },
+  placement: {
+    providers: ["box"],
+    regions: ["eu", "us"],
+    labels: { disk: "ssd" },
+    pool: "training",
+    group: "lab",
+    spread: "region",
+    policy: "cost",
+    max_price: 0,
+    affinity: ["shop/db", "rack=1"],
+    anti_affinity: ["report"],
+    data: ["imagenet"],
+  },
+  allocation: null,
+  gang: true,
+  preemptible: false,
   timeout_s: 0,
   stop_grace_period_s: 1.5,
   retries: 2,
@@ -31,12 +47,11 @@ const SPEC: TaskSpec = {
 };
 
 test("a specification passes through the form unchanged", () => {
-  const { vm, placement, ...rest } = SPEC;
+  const { vm, allocation, ...rest } = SPEC;
   expect(validateForm(fillForm(SPEC))).toEqual({});
   expect(buildSpec(fillForm(SPEC))).toEqual({
     ...rest,
     vm: { cloud_init: "" },
-    placement: { ...placement, spread: undefined },
   });
   expect(buildSpec(fillForm({ ...SPEC, entrypoint: [] })).entrypoint).toEqual([]);
 });
@@ -45,6 +60,18 @@ test("fields of another type are neither checked nor sent", () => {
   const form: TaskForm = { ...FORM, type: "process", command: "id", user: "root", ports: "none", entrypoint: "'" };
   expect(validateForm(form)).toEqual({});
   expect(buildSpec(form)).toMatchObject({ image: "", user: undefined, entrypoint: undefined, ports: [] });
+});
+
+test("an allocation replaces the placement, and a single task is no gang", () => {
+  const member = buildSpec({ ...fillForm(SPEC), allocation: "a1" });
+  expect(member).toMatchObject({ allocation: "a1", gang: false, preemptible: true });
+  expect(member.placement).toEqual(buildSpec(FORM).placement);
+  expect(buildSpec({ ...fillForm(SPEC), count: "" })).toMatchObject({ gang: false, placement: { spread: undefined } });
+});
+
+test("devices are checked", () => {
+  expect(validateForm({ ...FORM, gpu: "1.5", devices: "gpu=1" })).toEqual({ gpu: "share", devices: "devices" });
+  expect(validateForm({ ...FORM, gpuModels: "T4", devices: "a=1, a=2" })).toEqual({ gpu: "noGpu", devices: "devices" });
 });
 
 test("each invalid field is reported", () => {

@@ -35,6 +35,17 @@ export function getTaskName({ id, spec, index }: Task): string {
   return `${spec.name ?? id}${spec.count > 1 ? `[${index}]` : ""}`;
 }
 
+/** Return the path of a workload's page. The ID of an application is its name. */
+export function getWorkloadPath(kind: Task["kind"] | "application", id: string): string {
+  const prefixes = {
+    task: "/tasks/",
+    claim: "/gpus/claims/",
+    allocation: "/scheduling/allocations?allocation=",
+    application: "/apps/",
+  };
+  return prefixes[kind] + encodeURIComponent(id);
+}
+
 /** Return an argument vector as a command line. */
 export function formatCommand(command: readonly string[]): string {
   return command.map(quoteArgument).join(" ");

@@ -4,7 +4,6 @@ import {
   CornerDownRight,
   Languages,
   ListChecks,
-  ListOrdered,
   LogOut,
   Play,
   Plus,
@@ -35,15 +34,28 @@ export interface PendingAction {
   app: string;
 }
 
-const MAX_PER_GROUP = 10;
+const MAX_PER_GROUP = 12;
 const TABS = Object.keys(appMessages.tab).filter((tab) => tab !== "overview") as (keyof typeof appMessages.tab)[];
 const ACTION_ICONS = { deploy: Rocket, start: Play, restart: RotateCw, stop: Square };
+const SUBPAGES = [
+  { name: "queue", to: "/tasks/queue" },
+  { name: "claims", to: "/gpus/claims" },
+  { name: "policy", to: "/scheduling/policy" },
+  { name: "simulation", to: "/scheduling/simulation" },
+  { name: "allocations", to: "/scheduling/allocations" },
+  { name: "pools", to: "/scheduling/pools" },
+  { name: "groups", to: "/scheduling/groups" },
+] as const;
 const SHORTCUTS = [
   { name: "import", to: "/import" },
   { name: "newTask", to: "/tasks/new" },
+  { name: "newClaim", to: "/gpus/claims/new" },
   { name: "addResource", to: "/resources?dialog=add" },
   { name: "addPeer", to: "/network?dialog=add" },
   { name: "createToken", to: "/network?dialog=token" },
+  { name: "newAllocation", to: "/scheduling/allocations?dialog=create" },
+  { name: "newPool", to: "/scheduling/pools?dialog=create" },
+  { name: "newGroup", to: "/scheduling/groups?dialog=create" },
 ] as const;
 
 /** Return the groups of commands that match `search`. Without a search, only the open application's are offered. */
@@ -78,9 +90,12 @@ export function useCommandGroups(search: string, apps: readonly App[], confirm: 
     })),
     pages: [
       ...NAVIGATION.map(({ name, to, icon }) => ({ ...link(to), label: t(`nav.${name}`), keywords: name, icon })),
-      ...(search.trim()
-        ? [{ ...link("/tasks/queue"), label: t("palette.queue"), keywords: "queue", icon: ListOrdered }]
-        : []),
+      ...(search.trim() ? SUBPAGES : []).map(({ name, to }) => ({
+        ...link(to),
+        label: t(`palette.${name}`),
+        keywords: name,
+        icon: CornerDownRight,
+      })),
       ...(search.trim() ? TABS : []).flatMap((tab) => {
         const shared = { label: appT(`tab.${tab}`), keywords: tab, icon: CornerDownRight };
         return subjects.map(({ name }) => ({ ...link(`/apps/${name}/${tab}`), ...shared, detail: name }));

@@ -1,0 +1,63 @@
+import { api } from "@/api/client";
+import { Badge, ConfirmDialog, StatusDot, type Tone, toast } from "@/components";
+import { useT } from "./locales";
+import { type Claim, selectClaim } from "./queries";
+
+const TONES: Record<Claim["status"]["phase"], Tone> = {
+  Pending: "warning",
+  Scheduled: "info",
+  Running: "success",
+  Terminating: "info",
+  Failed: "danger",
+  Released: "neutral",
+  Expired: "neutral",
+  Reclaimed: "neutral",
+};
+
+/** An action on a claim that awaits the user's confirmation. */
+export interface PendingAction {
+  action: "release" | "delete";
+  claim: Claim;
+}
+
+/** Return a claim's name, or else its ID. */
+export function getClaimName({ id, spec }: Claim): string {
+  return spec.container.name ?? id;
+}
+
+/** Show a claim's phase. */
+export function PhaseBadge({ claim: { status } }: { claim: Claim }) {
+  const t = useT();
+  const tone = TONES[status.phase];
+  return (
+    <Badge tone={tone} data-status={status.phase}>
+      <StatusDot tone={tone} pulse={tone === "info"} />
+      {t(`phases.${status.phase}`)}
+    </Badge>
+  );
+}
+
+/** Confirm and perform an action on a claim. */
+export function ClaimActionDialog(props: PendingAction & { onClose: () => void; onDone?: () => unknown }) {
+  const t = useT();
+  const { action, claim } = props;
+  const name = getClaimName(claim);
+  async function perform() {
+    if (action === "release") await api.POST("/api/v1/claims/{claim_id}/release", selectClaim(claim.id));
+    else await api.DELETE("/api/v1/claims/{claim_id}", selectClaim(claim.id));
+    toast.success(t(`${action}.done`, { name }));
+    await props.onDone?.();
+  }
+  return (
+    <ConfirmDialog
+      open
+      destructive
+      onOpenChange={props.onClose}
+      title={t(`${action}.title`, { name })}
+      description={t(`${action}.effect`)}
+      confirmLabel={t(`${action}.label`)}
+      cli={["claims", action === "release" ? "release" : "rm", claim.id]}
+      onConfirm={perform}
+    />
+  );
+}

@@ -1,0 +1,142 @@
+import { keepPreviousData, useQuery } from "@tanstack/react-query";
+import { Gpu, Square, Trash2 } from "lucide-react";
+import { useState } from "react";
+import { Link } from "react-router";
+import {
+  Button,
+  Card,
+  CardHeader,
+  Checkbox,
+  CopyCliCommand,
+  EmptyState,
+  IconButton,
+  InlineCode,
+  Page,
+  QueryState,
+  RelativeTime,
+  Table,
+  Td,
+  Th,
+} from "@/components";
+import { formatGrants, Limits } from "@/features/tasks/TaskParts";
+import { describeProgram } from "@/features/tasks/tasks";
+import { useQueryParam } from "@/lib/hooks";
+import { ClaimActionDialog, getClaimName, type PendingAction, PhaseBadge } from "./ClaimParts";
+import { GpusHeader, NewClaimButton } from "./GpusHeader";
+import { useT } from "./locales";
+import { type Claim, claimsQuery } from "./queries";
+
+const ROWS = 50;
+
+/** Show the claims, newest first. `?ended=true` includes those that have ended. */
+export default function ClaimsPage() {
+  const t = useT();
+  const [param, setParam] = useQueryParam("ended", "false");
+  const includesEnded = param === "true";
+  const query = useQuery({ ...claimsQuery(includesEnded), placeholderData: keepPreviousData });
+  const [pending, setPending] = useState<PendingAction>();
+  const actions = (
+    <>
+      <Checkbox label={t("claims.showEnded")} checked={includesEnded} onCheckedChange={(on) => setParam(String(on))} />
+      <CopyCliCommand compact args={["claims", "ls", includesEnded && "--all"]} />
+    </>
+  );
+  return (
+    <Page>
+      <GpusHeader />
+      <Card>
+        <CardHeader title={t("claims.title")} actions={actions} />
+        <QueryState query={query}>
+          {(claims) =>
+            claims.length ? (
+              <ClaimTable claims={claims} onAction={setPending} />
+            ) : (
+              <EmptyState
+                icon={Gpu}
+                title={t(includesEnded ? "claims.empty" : "claims.noneActive")}
+                description={t("claims.emptyHint")}
+                action={<NewClaimButton />}
+              />
+            )
+          }
+        </QueryState>
+      </Card>
+      {pending && <ClaimActionDialog {...pending} onClose={() => setPending(undefined)} />}
+    </Page>
+  );
+}
+
+function ClaimTable({ claims, onAction }: { claims: readonly Claim[]; onAction: (pending: PendingAction) => void }) {
+  const t = useT();
+  const [limit, setLimit] = useState(ROWS);
+  return (
+    <>
+      <Table stacked label={t("claims.title")} className="sm:min-w-3xl sm:table-fixed">
+        <thead>
+          <tr>
+            <Th>{t("claims.claim")}</Th>
+            <Th>{t("claims.phase")}</Th>
+            <Th className="w-1/6">{t("claims.node")}</Th>
+            <Th className="w-52">{t("claims.capacity")}</Th>
+            <Th className="w-32">{t("claims.created")}</Th>
+            <Th className="w-14">
+              <span className="sr-only">{t("claims.actions")}</span>
+            </Th>
+          </tr>
+        </thead>
+        <tbody>
+          {claims.slice(0, limit).map((claim) => (
+            <ClaimRow key={claim.id} claim={claim} onAction={onAction} />
+          ))}
+        </tbody>
+      </Table>
+      {claims.length > limit && (
+        <div className="flex justify-center border-t px-4 py-2">
+          <Button size="sm" onClick={() => setLimit(limit + 4 * ROWS)}>
+            {t("claims.showMore", { count: claims.length - limit })}
+          </Button>
+        </div>
+      )}
+    </>
+  );
+}
+
+function ClaimRow({ claim, onAction }: { claim: Claim; onAction: (pending: PendingAction) => void }) {
+  const t = useT();
+  const { status, spec } = claim;
+  const name = getClaimName(claim);
+  const action = claim.finished_at ? "delete" : "release";
+  return (
+    <tr data-claim={claim.id}>
+      <Td>
+        <Link to={`/gpus/claims/${claim.id}`} className="font-medium hover:underline">
+          {name}
+        </Link>
+        <p className="truncate font-mono text-xs text-muted">{describeProgram(spec.container).slice(0, 300)}</p>
+      </Td>
+      <Td>
+        <PhaseBadge claim={claim} />
+        {status.reason && (
+          <p title={status.reason} className="mt-1 line-clamp-2 text-xs text-muted wrap-anywhere">
+            <InlineCode text={status.reason} />
+          </p>
+        )}
+      </Td>
+      <Td className="wrap-anywhere">
+        {status.node_name}
+        {status.devices.length > 0 && <p className="font-mono text-xs text-muted">{formatGrants(status.devices)}</p>}
+      </Td>
+      <Td className="text-[13px] text-muted">
+        <Limits resources={spec.container.resources} />
+      </Td>
+      <Td className="text-[13px] text-muted">
+        <RelativeTime time={claim.created_at} />
+      </Td>
+      <Td data-actions className="text-right">
+        <IconButton size="sm" label={t(`${action}.named`, { name })} onClick={() => onAction({ action, claim })}>
+          {action === "delete" ? <Trash2 /> : <Square />}
+        </IconButton>
+      </Td>
+    </tr>
+  );
+}

@@ -1,0 +1,60 @@
+import type { Translation } from "@/i18n";
+import type { en } from "./en";
+
+export const zh: Translation<typeof en> = {
+  description: "群组中的节点共享算力资源和同一个队列，队列顺序由选举产生的领导者决定。",
+  empty: "没有群组或邀请",
+  needsNetwork: "请先创建或加入网络，再组建群组",
+  openNetwork: "前往网络页面",
+  named: "群组 {{name}}",
+  size: "成员 {{size}} / {{limit}}",
+  full: "已满",
+  ledBy: "领导者 {{name}}（第 {{term}} 任期）",
+  noLeader: "正在选举领导者",
+  members: "成员（按接任顺序）",
+  leader: "领导者",
+  thisNode: "本节点",
+  invitedBy: "{{name}} 邀请本节点加入。",
+  invitationExpires: "邀请将于 {{time}} 过期。",
+  queue: {
+    title: "队列：各成员的下一个工作负载",
+    empty: "没有等待中的工作负载。",
+    unordered: "尚未收到领导者的队列。30 秒后，工作负载将按本节点自己的顺序启动。",
+    turn: "当前轮到",
+    entry: "优先级 {{priority}} · 该成员共有 {{waiting}} 项在等待",
+  },
+  create: {
+    label: "创建群组",
+    effect: "本节点将成为第一个成员和领导者。以下两项创建后均不可修改。",
+    name: "名称",
+    limit: "最大成员数",
+    done: "已创建群组 {{name}}",
+  },
+  invite: {
+    label: "邀请",
+    title: "邀请节点加入 {{name}}",
+    effect: "邀请七天内有效，不会预留名额。",
+    node: "节点",
+    choose: "选择节点",
+    nobody: "网络中没有其他可邀请的在线成员。",
+    done: "已邀请 {{name}}",
+  },
+  join: {
+    label: "加入",
+    title: "加入 {{name}}？",
+    effect: "加入后，各成员提交到群组的工作负载可以使用本节点共享的算力资源。",
+    done: "已加入 {{name}}",
+  },
+  decline: {
+    label: "拒绝",
+    title: "拒绝 {{name}} 的邀请？",
+    effect: "以后如需加入，需要重新获得邀请。",
+    done: "已拒绝 {{name}} 的邀请",
+  },
+  leave: {
+    label: "离开",
+    title: "离开 {{name}}？",
+    effect: "本节点提交到群组的工作负载将被停止，其他成员的工作负载会迁出本节点。再次加入需要重新获得邀请。",
+    done: "已离开 {{name}}",
+  },
+};
