@@ -25,11 +25,10 @@ _IN_GROUP = {"placement": {"group": "lab"}, "resources": {"cpu_millis": 100, "me
 @pytest.fixture
 def nodes(tmp_path: Path, docker_url: str) -> Iterator[tuple[ClusterNode, ...]]:
     with create_cluster(tmp_path / "nodes") as cluster:
+        lending = {"IARNET_RESOURCE_LIMITS__MEMORY": "32Mi", "IARNET_SHARING__IMAGES": IMAGE}
         created = (
             cluster.add_node(),
-            cluster.add_node_with_engine(
-                None, [IMAGE], IARNET_GATEWAY__ENABLED="false", IARNET_RESOURCE_LIMITS__MEMORY="32Mi"
-            ),
+            cluster.add_node_with_engine(None, [IMAGE], IARNET_GATEWAY__ENABLED="false", **lending),
             cluster.add_node(cluster.internet.add_host_behind_nat(), IARNET_NETWORK__ADVERTISE_ADDR="none"),
         )
         for number, node in enumerate(created, 1):
@@ -65,7 +64,7 @@ def test_new_leader_starts_the_work_of_two_members_in_order(nodes: tuple[Cluster
         until(lambda: list_queue(owner) == list_queue(borrower) == expected[:2], "the queue is sent again", 90)
         assert expected[0] in owner.ok("groups", "show", "lab").out
         release_tasks(owner)
-        assert {wait_for_end(node, id)["state"] for (node, _), id in zip(plan, ids, strict=True)} == {"succeeded"}
+        assert [wait_for_end(node, id)["error"] for (node, _), id in zip(plan, ids, strict=True)] == [None] * 5
         until(lambda: len(list_started(read_events())) == 6, "the engine has reported all starts")
     assert list_started(read_events()) == [blocker, *expected]
 
