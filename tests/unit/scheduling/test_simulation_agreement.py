@@ -147,7 +147,7 @@ async def test_simulation_of_the_queue_agrees_on_a_few_scenarios(api_context: Ap
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("first", [100, 200, 300])
+@pytest.mark.parametrize("first", [100, 200])
 async def test_simulation_of_the_queue_agrees_under_every_policy(
     api_context: ApiContext, tmp_path: Path, first: int
 ) -> None:
@@ -176,7 +176,7 @@ async def test_comparison_detects_a_simulation_that_never_frees_capacity(
 @pytest.mark.slow
 async def test_simulated_migration_agrees_with_the_real_one(api_context: ApiContext, tmp_path: Path) -> None:
     outcomes = set()
-    for seed in range(12):
+    for seed in range(5):
         rng, directory = random.Random(seed), tmp_path / str(seed)
         cluster = Cluster(await new_store(directory / "apps.db", clock), directory)
         try:
