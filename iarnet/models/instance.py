@@ -223,9 +223,9 @@ class ListeningSocket(Value):
 
 
 class LogQuery(Value):
-    """Options for reading logs. `since` excludes earlier lines."""
+    """Options for reading logs. `since` excludes earlier lines, and a `tail` of None selects all that are kept."""
 
-    tail: int = Field(default=200, ge=0, le=100_000)
+    tail: int | None = Field(default=200, ge=0, le=100_000)
     follow: bool = False
     since: Timestamp | None = None
 

@@ -6,18 +6,21 @@ instance that has started is never started again.
 
 import asyncio
 import time
-from collections.abc import Coroutine
-from contextlib import AsyncExitStack
+from collections.abc import Coroutine, Iterator
+from contextlib import AsyncExitStack, contextmanager
 from dataclasses import dataclass
 from datetime import timedelta
 from typing import Any, TypeVar
 from weakref import WeakValueDictionary
+
+import structlog
 
 from iarnet.errors import (
     Cancelled,
     Forbidden,
     IarnetError,
     InstanceExited,
+    InstanceFailed,
     InsufficientCapacity,
     NotFound,
     ProviderUnavailable,
@@ -61,6 +64,8 @@ _STARTED_STATES = ("running", "exited", "lost")
 
 _Verdict = tuple[TaskOutcome, TaskError]
 
+log = structlog.get_logger()
+
 
 @dataclass
 class TaskRunner:
@@ -76,9 +81,7 @@ class TaskRunner:
     clock: Clock
 
     def __post_init__(self) -> None:
-        self._logs = TaskLogCollector(
-            self.store.task_logs, self.secrets.redact, self.policy.max_log_bytes, self.clock
-        )
+        self._logs = TaskLogCollector(self.store.task_logs, self.secrets, self.policy.max_log_bytes, self.clock)
         self._files = TaskFileService(self.store, self.policy, self.clock)
         self._holder = AllocationHolder(self.store, self.providers, self.dispatcher, self.clock, self._get_tick_s)
         self._locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
@@ -166,7 +169,8 @@ class TaskRunner:
         )
         instance = await provider.inspect(spec.name) if task.attempts[-1].deployed_at else None
         if instance is None or instance.state not in _STARTED_STATES:
-            instance = await self._deploy(task, spec, provider)
+            with _report_defect(task):
+                instance = await self._deploy(task, spec, provider)
         fault_injection.crash_if_fault_armed("task.started")
         # The node's own clock, because the timeout is measured with it.
         now = self.clock()
@@ -253,7 +257,7 @@ class TaskRunner:
         """Collect the output until the instance has ended, and return it; None if it no longer exists."""
         attempt, delay = task.attempts[-1], _REATTACH_DELAY_S
         while True:
-            collector = asyncio.create_task(self._logs.collect(task.id, attempt, provider, follow=True))
+            collector = asyncio.create_task(self._logs.collect(task, provider, follow=True))
             try:
                 while not (await asyncio.wait([collector], timeout=_INSPECTION_INTERVAL_S))[0]:
                     if not _is_alive(await provider.inspect(attempt.instance)):
@@ -270,7 +274,7 @@ class TaskRunner:
             await asyncio.sleep(delay := min(delay * 2, 1.0))
         if instance and instance.state == "exited":
             # A stream can end just before the last lines are written.
-            await self._logs.collect(task.id, attempt, provider, follow=False)
+            await self._logs.collect(task, provider, follow=False)
         return instance
 
     async def _enforce_limits(self, task: Task, provider: Provider) -> None:
@@ -399,6 +403,22 @@ class TaskRunner:
 async def _wait_for_first(work: list[asyncio.Task[T]], timeout_s: float) -> asyncio.Task[T] | None:
     done, _ = await asyncio.wait(work, timeout=timeout_s, return_when=asyncio.FIRST_COMPLETED)
     return next(iter(done), None)
+
+
+@contextmanager
+def _report_defect(task: Task) -> Iterator[None]:
+    """Raise `InstanceFailed` for an unexpected error, which would otherwise be retried without end or notice."""
+    try:
+        yield
+    except IarnetError:
+        raise
+    except Exception as error:
+        log.exception("starting a task failed", task=task.id)
+        raise InstanceFailed(
+            f"The task could not start because of an internal error ({type(error).__name__}).",
+            where=task.attempts[-1].provider_id,
+            hint="See the node's log, and run `iarnet doctor`.",
+        ) from error
 
 
 def _is_alive(instance: Instance | None) -> bool:

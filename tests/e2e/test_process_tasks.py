@@ -10,7 +10,7 @@ import pytest
 from tests.contract.docker_engine import sweeping_client
 from tests.contract.process_harness import create_public_directory, require_sandbox
 from tests.e2e.harness import NodeProcess, until
-from tests.e2e.tasks import MIB, describe_script, get_task, read_output, submit, wait_for_end, wait_for_output
+from tests.e2e.tasks import IMAGE, MIB, describe_script, get_task, read_output, submit, wait_for_end, wait_for_output
 from tests.e2e.test_peer_commands import find_free_address
 
 pytestmark = [pytest.mark.e2e]
@@ -142,3 +142,15 @@ def test_peer_runs_processes_only_after_its_owner_turns_that_on(start_node: Star
     release_task(work_dir)
     assert (wait_for_end(borrower, id)["exit_code"], read_output(borrower, id)) == (3, ["ready", "done"])
     assert list(work_dir.iterdir()) == []
+
+
+@pytest.mark.slow
+@pytest.mark.docker
+def test_output_of_a_fast_task_is_complete(start_node: StartNode, docker_url: str) -> None:
+    node = start_node(docker_url)
+    wait_for_provider(node, "local-process")
+    expected = [str(n) for n in range(1, 120_001)]
+    assert node.ok("run", IMAGE, "seq", "120000").out.splitlines() == expected
+    assert node.ok("run", "--type", "process", "seq", "120000").out.splitlines() == expected
+    script = "yes 中 | head -n 30000 | tr -d '\\n'"
+    assert "".join(node.ok("run", "--type", "process", "sh", "-c", script).out.splitlines()) == "中" * 30000

@@ -20,12 +20,12 @@ def node(tmp_path_factory: pytest.TempPathFactory, docker_url: str) -> Iterator[
 
 
 def test_task_reports_its_output_and_exit_code_for_each_attempt(node: NodeProcess) -> None:
-    node.api("PUT", "/api/v1/secrets/task-key", {"value": "sesame-sesame"}).raise_for_status()
+    node.api("PUT", "/api/v1/secrets/task-key", {"value": "sesame\nsesame"}).raise_for_status()
     script = 'echo "$IARNET_TASK_ATTEMPT $WORD $KEY ${#KEY}"; exit 3'
     (id,) = submit(node, describe_script(script, retries=1, env={"WORD": "hi"}, secrets={"KEY": "task-key"}))
     task = wait_for_end(node, id)
     assert (task["state"], task["exit_code"], len(task["attempts"])) == ("failed", 3, 2)
-    assert read_output(node, id) == ["1 hi *** 13", "2 hi *** 13"]
+    assert read_output(node, id) == ["1 hi ***", "*** 13", "2 hi ***", "*** 13"]
 
 
 def test_queue_serves_priority_then_age_and_says_why_tasks_wait(node: NodeProcess) -> None:

@@ -183,3 +183,15 @@ async def test_owner_cannot_keep_a_stopped_task_from_ending(
     await borrower.wait_for("running")
     await borrower.store.tasks.update(borrower.task_id, lambda task: request_stop(task, clock()))
     assert ((await attempt).state, await borrower.store.ledger.list_leases()) == ("stopped", [])
+
+
+async def test_unexpected_error_at_the_start_fails_the_task(
+    borrower: Borrower, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    await borrower.assign()
+    (state,) = await borrower.store.providers.list_states()
+    monkeypatch.setattr(borrower.runner.providers.get(state.info.id), "ensure_image", None)
+    task = await borrower.runner.run_attempt(borrower.task_id)
+    assert task.error
+    assert (task.state, task.error.code) == ("failed", "InstanceFailed")
+    assert await borrower.store.ledger.list_leases() == []

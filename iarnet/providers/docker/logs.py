@@ -32,7 +32,7 @@ async def stream_logs(
         "stderr": 1,
         "timestamps": 1,
         "follow": int(query.follow),
-        "tail": query.tail,
+        "tail": "all" if query.tail is None else query.tail,
         "since": f"{query.since.timestamp():.6f}" if query.since else "",
     }
     lines = _LineAssembler(name)

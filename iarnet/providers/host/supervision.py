@@ -202,7 +202,7 @@ class _LogReader:
         self._since = (since - _EPOCH) // timedelta(microseconds=1) if since else 0
         self._segment = self._offset = 0
 
-    def read_tail(self, count: int) -> deque[bytes]:
+    def read_tail(self, count: int | None) -> deque[bytes]:
         return deque(self.read_new_lines(), maxlen=count)
 
     def read_new_lines(self) -> Iterator[bytes]:

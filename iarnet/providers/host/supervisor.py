@@ -47,8 +47,12 @@ class _Log:
     def add(self, stream: bytes, data: bytes) -> None:
         """Write the complete lines. Empty `data` ends the stream."""
         *lines, rest = (self._partial[stream] + data).split(b"\n")
-        if rest and (not data or len(rest) > _MAX_LINE_BYTES):
+        if rest and not data:
             lines, rest = [*lines, rest], b""
+        elif len(rest) > _MAX_LINE_BYTES:
+            # The last character may be incomplete. In UTF-8, up to three bytes of the form 10xxxxxx follow its first.
+            cut = next((n for n in (-1, -2, -3, -4) if rest[n] & 0xC0 != 0x80), -1)
+            lines, rest = [*lines, rest[:cut]], rest[cut:]
         self._partial[stream] = rest
         first = max(self._time + 1, time.time_ns() // 1000)
         records = [b"%d %s %s\n" % (first + n, stream, line.removesuffix(b"\r")) for n, line in enumerate(lines)]

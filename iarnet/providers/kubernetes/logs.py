@@ -61,9 +61,10 @@ async def _read_previous_run(
     """Return the lines of the previous run that fit into `query.tail` before those of the current one."""
     query = query.model_copy(update={"follow": False})
     current = await _collect(_read_run(client, pod, container, instance, query))
-    if len(current) >= query.tail:
-        return []
-    query = query.model_copy(update={"tail": query.tail - len(current)})
+    if query.tail is not None:
+        if len(current) >= query.tail:
+            return []
+        query = query.model_copy(update={"tail": query.tail - len(current)})
     previous = await _collect(_read_run(client, pod, container, instance, query, previous=True))
     # While the container waits for its restart, both requests return the same run. A line without a time is the
     # kubelet's notice that the log is gone.
@@ -78,7 +79,9 @@ async def _collect(lines: AsyncIterator[LogLine]) -> list[LogLine]:
 async def _read_run(
     client: KubernetesClient, pod: Object, container: str, instance: str, query: LogQuery, *, previous: bool = False
 ) -> AsyncGenerator[LogLine, None]:
-    parameters = [("container", container), ("timestamps", "true"), ("tailLines", str(query.tail))]
+    parameters = [("container", container), ("timestamps", "true")]
+    if query.tail is not None:
+        parameters.append(("tailLines", str(query.tail)))
     parameters += [(name, "true") for name, is_set in (("follow", query.follow), ("previous", previous)) if is_set]
     if query.since:
         # The API takes whole seconds, so the lines are filtered again below.

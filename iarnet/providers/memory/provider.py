@@ -396,7 +396,7 @@ class MemoryProvider:
         """Stream the lines added by `write_log`."""
         await self._step("logs", name)
         entry = self._get_entry(name)
-        position = max(0, len(entry.lines) - query.tail)
+        position = 0 if query.tail is None else max(0, len(entry.lines) - query.tail)
         while True:
             for line in entry.lines[position:]:
                 position += 1

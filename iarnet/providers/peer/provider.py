@@ -194,7 +194,7 @@ class PeerProvider:
             async for line in lines:
                 count += 1
                 # A platform may count lines differently, so `tail` is not exact.
-                if not query.follow and count > 2 * query.tail + 100:
+                if not query.follow and query.tail is not None and count > 2 * query.tail + 100:
                     raise invalid_reply_error(self.info.id, "it has more log lines than were requested")
                 yield line.model_copy(update={"instance": name, "text": line.text[:_MAX_LINE_CHARS]})
 
