@@ -9,7 +9,7 @@ import pytest
 from iarnet.providers.kubernetes.names import OWNER_LABEL
 from tests.e2e.engine import list_engine_objects
 from tests.e2e.harness import HTTP, NodeProcess, run_node, until
-from tests.e2e.kubernetes_node import CONTROLLERS, count_objects
+from tests.e2e.kubernetes_node import CONTROLLERS, count_objects, list_objects
 from tests.e2e.load import generate_load
 from tests.e2e.repository import example
 from tests.kubernetes_cluster import KubernetesCluster
@@ -65,7 +65,10 @@ def test_shop_life_cycle(node: NodeProcess, kube: KubernetesCluster, repositorie
     assert load.failures == []
 
     node.ok("stop", APP)
-    assert not count_objects(kube, node, APP, f"{CONTROLLERS},pods")
+    assert not count_objects(kube, node, APP, CONTROLLERS)
+    # A stop waits until the pods have ended. The kubelet deletes their objects a moment later.
+    assert {pod["status"]["phase"] for pod in list_objects(kube, node, APP, "pods")} <= {"Succeeded", "Failed"}
+    until(lambda: not count_objects(kube, node, APP, "pods"), "the kubelet deletes the pods")
     node.ok("start", APP)
     assert HTTP.get(f"{node.address(APP, 'web')}/api/orders/{order}").json()["id"] == order
 
