@@ -235,8 +235,12 @@ class GatewayMesh:
             if id not in known and not (mesh and mesh.tunnels.find(id)) and not self._is_lost(id, states)
         )
         results = await asyncio.gather(*(gateways[id].describe_tunnel(app) for id in new), return_exceptions=True)
-        for result in results:
-            if isinstance(result, BaseException) and (require_all or not isinstance(result, IarnetError)):
+        for id, result in zip(new, results, strict=True):
+            if isinstance(result, IarnetError):
+                # A provider that the app is leaving needs no tunnel. After an eviction, its owner refuses one.
+                if require_all and not ((plan := await self._get_latest_plan(app)) and _is_vacated(plan, id)):
+                    raise result
+            elif isinstance(result, BaseException):
                 raise result
         return {id: result for id, result in zip(new, results, strict=True) if isinstance(result, TunnelGateway)}
 

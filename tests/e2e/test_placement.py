@@ -102,3 +102,5 @@ def test_evicted_application_moves(pair: Pair, repositories: Path) -> None:
         "web moves",
     )
     assert httpx.get(controller.address(app)).text == "ok\n"
+    events = controller.api("GET", f"/api/v1/apps/{app}/events").json()["events"]
+    assert [each["message"] for each in events if each["kind"] == "change.failed"] == []
