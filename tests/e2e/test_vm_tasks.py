@@ -107,8 +107,9 @@ def test_guest_without_command_survives_a_node_crash_and_is_powered_down(node: N
 
 
 def test_guest_that_fills_its_disk_and_ignores_the_power_button_is_killed(node: NodeProcess) -> None:
-    script = "trap '' TERM; rm /bin/poweroff; dd if=/dev/urandom of=/dev/vda bs=1M count=6 conv=fsync; sleep 1000"
-    (id,) = submit(node, describe_guest(script, resources={"storage_bytes": 4 * MIB}, stop_grace_period_s=1))
+    # The guest's only other `dd` waits for the power button.
+    script = "trap '' TERM; killall dd; dd if=/dev/urandom of=/dev/vda bs=1M count=6 conv=fsync; sleep 1000"
+    (id,) = submit(node, describe_guest(script, resources={"storage_bytes": 4 * MIB}, stop_grace_period_s=3))
     task = wait_for_end(node, id)
     assert (task["state"], task["error"]["code"], task["exit_code"]) == ("failed", "DiskLimitExceeded", 137)
     assert (node.directory / "images/minimal.qcow2").read_bytes() == find_guest().read_bytes()
