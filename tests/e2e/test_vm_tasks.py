@@ -139,7 +139,9 @@ if os.environ.get("IARNET_TEST_GUEST") == "debian":
         config = "#cloud-config\nwrite_files: [{path: /etc/a, content: 'ä '}]\nruncmd: [echo ran >>/etc/a]\n"
         script = 'cat /etc/a; echo "$NAME" >/dev/stdout; hostname -I; exit 7'
         fields = {"image": "debian", "env": {"NAME": "it's"}, "resources": {"memory_bytes": 384 * MIB}}
-        (id,) = submit(node, describe_guest(script, vm={"cloud_init": config}, timeout_s=0, **fields))
+        (id,) = submit(
+            node, describe_guest(script, vm={"cloud_init": config, "boot_timeout_s": 0}, timeout_s=0, **fields)
+        )
         assert wait_for_end(node, id, 1200)["exit_code"] == 7, read_output(node, id)
         lines = node.api("GET", f"/api/v1/tasks/{id}/logs").json()["lines"]
         assert [line["text"] for line in lines if line["stream"] == "stdout"] == ["ä ran", "it's", "10.0.2.15 "]
