@@ -1,19 +1,24 @@
-import { useQuery } from "@tanstack/react-query";
-import { lazy, Suspense } from "react";
+import { queryOptions, useQuery } from "@tanstack/react-query";
 import { Card, CardBody, CardHeader, Select, Skeleton } from "@/components";
 import { useQueryParam } from "@/lib/hooks";
 import { loadModule } from "@/lib/retry";
 import { useT } from "./locales";
 import { providersQuery } from "./queries";
 
-const Chart = lazy(async () => ({
-  default: (await loadModule(() => import("@/components/chart"))).ProviderUsageChart,
-}));
+// Not `lazy`: React keeps the fallback of a `Suspense` for at least 300 ms, which would delay the chart's request.
+const chartQuery = queryOptions({
+  queryKey: ["module", "chart"],
+  queryFn: async () => (await loadModule(() => import("@/components/chart"))).ProviderUsageChart,
+  staleTime: "static",
+  retry: false,
+  throwOnError: true,
+});
 
 /** Show the usage history of one provider, by default this node's own. */
 export function UsageCard() {
   const t = useT();
   const [chosen, setChosen] = useQueryParam("resource");
+  const Chart = useQuery(chartQuery).data;
   const providers = (useQuery(providersQuery).data ?? [])
     .filter((each) => !each.is_advertised)
     .map((each) => each.info);
@@ -40,11 +45,7 @@ export function UsageCard() {
   return (
     <Card role="region" aria-label={t("usage.title")}>
       <CardHeader title={t("usage.title")} actions={choice} />
-      <CardBody>
-        <Suspense fallback={<Skeleton className="h-60" />}>
-          <Chart providerId={provider.id} />
-        </Suspense>
-      </CardBody>
+      <CardBody>{Chart ? <Chart providerId={provider.id} /> : <Skeleton className="h-60" />}</CardBody>
     </Card>
   );
 }
