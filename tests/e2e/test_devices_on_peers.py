@@ -7,11 +7,15 @@ import pytest
 from tests.devices import configure_devices, create_device
 from tests.e2e.busybox import application, worker
 from tests.e2e.cluster import create_cluster, start_network
-from tests.e2e.harness import until
+from tests.e2e.harness import NodeProcess, until
 from tests.e2e.tasks import IMAGE, get_task, submit, wait_for_end, wait_for_output
 from tests.e2e.test_devices import describe_holder, list_devices, list_holders, stop_tasks
 
 pytestmark = [pytest.mark.e2e, pytest.mark.slow]
+
+
+def get_gpu_share(node: NodeProcess, provider_id: str) -> int:
+    return int(node.api("GET", f"/api/v1/providers/{provider_id}").json()["capacity"]["total"]["gpu_millis"])
 
 
 def test_borrower_sees_and_uses_what_the_owner_lends(tmp_path: Path, repositories: Path, docker_url: str) -> None:
@@ -42,6 +46,8 @@ def test_borrower_sees_and_uses_what_the_owner_lends(tmp_path: Path, repositorie
         wait_for_output(borrower, borrowed, "gpu0")
         assert list_holders(borrower) == {"gpu0": [borrowed], "gpu1": ["peer-trainer"]}
         assert [(h["kind"], h["name"]) for h in list_devices(owner)["gpu0"]["holders"]] == [("peer", borrower.name)]
+        # Applications are placed by the last measurement of the share, which may predate the end of the owner's task.
+        until(lambda: get_gpu_share(borrower, owner.name) == 2000, "the borrower has measured its share again", 120)
         borrower.ok("deploy", "peer-trainer")
 
         (dev / "gpu0").unlink()
