@@ -1,7 +1,7 @@
 """Compute resources and provider capacity."""
 
 from collections.abc import Collection
-from typing import Literal
+from typing import Literal, get_args
 
 from pydantic import Field
 
@@ -13,6 +13,7 @@ GIB = 1024**3
 _CPU_BURST_MILLIS = 1000
 
 ResourceKind = Literal["cpu_millis", "memory_bytes", "storage_bytes", "gpu_millis"]
+_KINDS: tuple[ResourceKind, ...] = get_args(ResourceKind)
 
 
 class Resources(Value):
@@ -29,14 +30,14 @@ class Resources(Value):
         return max(_CPU_BURST_MILLIS, self.cpu_millis)
 
     def __add__(self, other: "Resources") -> "Resources":
-        return Resources(**{k: getattr(self, k) + getattr(other, k) for k in Resources.model_fields})
+        return Resources(**{k: getattr(self, k) + getattr(other, k) for k in _KINDS})
 
     def minus(self, other: "Resources") -> "Resources":
         """Subtract `other`, clamping each resource at zero."""
-        return Resources(**{k: max(0, getattr(self, k) - getattr(other, k)) for k in Resources.model_fields})
+        return Resources(**{k: max(0, getattr(self, k) - getattr(other, k)) for k in _KINDS})
 
     def __mul__(self, n: int) -> "Resources":
-        return Resources(**{k: getattr(self, k) * n for k in Resources.model_fields})
+        return Resources(**{k: getattr(self, k) * n for k in _KINDS})
 
 
 class ProviderLimits(Value):

@@ -65,7 +65,9 @@ def score_gpus(request: Request, candidate: Candidate) -> float:
     """
     if not request.amounts[GPU]:
         return float(not candidate.total[GPU])
-    demand, devices = largest_resource_demand(request.demands, "gpu_millis"), candidate.state.capacity.devices
+    if not (devices := candidate.state.capacity.devices):
+        return 0.0
+    demand = largest_resource_demand(request.demands, "gpu_millis")
     grants = DeviceAllocator(devices, candidate.granted).allocate(demand.resources.gpu_millis, demand.devices)
     ids = {grant.device_id for grant in grants or () if grant.kind == "gpu"}
     return min((_rate_gpu(device) for device in devices if device.id in ids), default=0.0)

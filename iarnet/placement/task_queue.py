@@ -2,6 +2,7 @@
 
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Mapping, Sequence
+from functools import cached_property
 from typing import NamedTuple
 
 from iarnet.errors import InsufficientCapacity
@@ -94,10 +95,10 @@ class _QueuePlanner:
         self._preemptions = PreemptionPlanner(snapshot, self._placer)
         self._pools = group_by_ledger(usable)
         self._peers = {state.info.id for state in usable if state.info.node_id}
-        # A peer counts with its last reported share here: this node cannot drain what others hold.
-        self._drained = {s.info.id: _without_tasks(s, self._pools[s.info.id], snapshot) for s in usable}
+        self._usable = usable
         self._slots = snapshot.max_concurrent - sum(task.needs_slot for task in snapshot.active)
         self._bookings: dict[str, Booking] = {}
+        self._demands: dict[tuple[str, str, bool, bool], tuple[PlacementDemand, str]] = {}
         self._reasons: dict[tuple[str, int], str] = {}
         # Later tasks start on neither of these, but may preempt where an earlier one has been promised room.
         self._held: set[str] = set()
@@ -119,9 +120,9 @@ class _QueuePlanner:
         task = members[0]
         if reason := self._snapshot.deferred.get(task.id) or self._find_queue_obstacle(members):
             return QueueDecision(task.id, reason=reason)
-        demand = build_task_demand(task.spec, build_array_name(task), task.claim)
+        demand, shape = self._get_demand(task)
         # Free capacity and priorities only shrink during a pass, so a demand that did not fit needs no second look.
-        key = (demand.model_dump_json(), len(members))
+        key = (shape, len(members))
         if key in self._reasons and task.id not in self._snapshot.nominations:
             return QueueDecision(task.id, reason=self._reasons[key])
         decision = self._start(members, demand) or self._preempt(members, demand)
@@ -129,6 +130,20 @@ class _QueuePlanner:
             return self._wait(members, demand, key)
         self._slots -= task.needs_slot * len(members)
         return decision
+
+    def _get_demand(self, task: Task) -> tuple[PlacementDemand, str]:
+        """Return a task's demand and its JSON. Equal specs share them, which also spares the placer a lookup."""
+        array, claim = build_array_name(task), task.claim
+        key = (task.spec.model_dump_json(), array, claim is not None, bool(claim and claim.options.ports))
+        if key not in self._demands:
+            demand = build_task_demand(task.spec, array, claim)
+            self._demands[key] = demand, demand.model_dump_json()
+        return self._demands[key]
+
+    @cached_property
+    def _drained(self) -> dict[str, ProviderState]:
+        """The states without running tasks. A peer keeps its last reported share: others may hold the rest."""
+        return {s.info.id: _without_tasks(s, self._pools[s.info.id], self._snapshot) for s in self._usable}
 
     def _find_queue_obstacle(self, members: Sequence[Task]) -> str:
         limit, size = self._snapshot.max_concurrent, len(members)
