@@ -8,7 +8,7 @@ from iarnet.models.base import STRICT_NUMBER, ComponentName, Value
 from iarnet.models.container import ContainerFile, ContainerOptions, HostName
 from iarnet.models.listen_address import HostIp
 from iarnet.models.resources import MIB, Resources
-from iarnet.models.scheduling import MAX_PRICE, FailureDomain, PolicyName
+from iarnet.models.scheduling import MAX_PRICE, FailureDomain, PolicyName, Spread
 
 ComponentKind = Literal["web", "api", "worker", "database", "cache", "queue", "job", "static"]
 EnvName = Annotated[str, StringConstraints(pattern=r"^[A-Za-z_][A-Za-z0-9_.-]*$", max_length=256)]
@@ -199,7 +199,7 @@ class PlacementConstraints(Value):
     labels: dict[_PlacementText, _PlacementText] = Field(default={}, max_length=32)
     pool: ComponentName | None = None
     group: ComponentName | None = None
-    spread: bool | FailureDomain = False
+    spread: Spread = False
     policy: PolicyName | None = None
     max_price: Annotated[float, Field(ge=0, le=MAX_PRICE), STRICT_NUMBER] | None = None
     affinity: tuple[_PlacementText, ...] = Field(default=(), max_length=32)

@@ -37,7 +37,7 @@ _SPEC_FIELDS = (
     *("aliases", "gateway_hosts", "network_size", "files", "container", "secret_versions"),
     *("workload", "vm", "task_files", "allocation", "device_needs"),
     "devices",  # never used: the owner replaces them with its own grants
-    *("priority", "preemptible", "is_claim"),
+    *("priority", "preemptible", "is_claim", "max_price"),
 )
 _VOLUME_FIELDS = ("name", "path", "read_only", "owner_component", "seed", "concurrent", "key")
 _MAX_VOLUMES = 32

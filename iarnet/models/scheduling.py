@@ -68,6 +68,16 @@ StrictAttributes = Annotated[ProviderAttributes, BeforeValidator(_require_number
 """Attributes in a request. Unlike in the settings, a number must not be a string."""
 
 
+def _require_known_domain(given: object) -> object:
+    if isinstance(given, str) and given.lower() not in (*FAILURE_DOMAINS, "true", "false"):
+        raise ValueError(f"must be true, false, or one of {', '.join(FAILURE_DOMAINS)}")
+    return given
+
+
+Spread = Annotated[bool | FailureDomain, BeforeValidator(_require_known_domain)]
+"""Whether to spread, or over what. Without the validator, the error would mention only booleans."""
+
+
 class NodeLocation(Value):
     """Where a node is. The coordinates are in degrees."""
 

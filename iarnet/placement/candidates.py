@@ -3,6 +3,7 @@
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Sequence
 from math import inf
+from operator import add, sub
 
 from iarnet.models.placement import PlacementDemand
 from iarnet.models.provider import ProviderState
@@ -46,7 +47,8 @@ class Candidate:
         limits: The most that may be reserved; infinite for resources that are not enforced.
         reserved: What is reserved, including these placements.
         granted: The devices that are granted, including those of these placements.
-        foreign: What other workloads use.
+        busy: What is used, or what other workloads use plus `reserved` if that is more.
+        load: The larger of the busy fractions of CPU and memory; 1 if both are unknown.
         turn: Orders the providers by their last placement; 0 if it has had none.
         placed: How many of these placements it has received.
         neighbors: The names of the workloads on its node. The providers of a node share this object.
@@ -59,6 +61,7 @@ class Candidate:
         self.id = state.info.id
         self.ledger = state.info.ledger_key
         self.node = state.info.node_key
+        self.origin = state.info.origin
         self.attributes = state.info.attributes
         self.total = list_amounts(state.capacity.total)
         self.used = list_amounts(state.capacity.used)
@@ -68,11 +71,17 @@ class Candidate:
         self.reserved = list_amounts(state.reserved)
         self.granted = state.granted
         managed, of_peer = list_amounts(state.managed_usage), list_amounts(state.peer_usage)
-        self.foreign = [max(0, self.used[n] - managed[n]) + of_peer[n] for n in range(len(_KINDS))]
+        self._foreign = [max(0, self.used[n] - managed[n]) + of_peer[n] for n in range(len(_KINDS))]
+        self._measure_load()
         self.turn = turn
         self.placed = 0
         self.neighbors = neighbors
         self.data = {*self.attributes.datasets, *self.info.supported_models, *volumes}
+
+    def reserve(self, amounts: Sequence[int], sign: int) -> None:
+        """Add amounts to `reserved`, or with a sign of -1, subtract them."""
+        self.reserved = [*map(add if sign > 0 else sub, self.reserved, amounts)]
+        self._measure_load()
 
     def has_room(self, amounts: Sequence[int]) -> bool:
         """Return whether amounts fit in sum. They may still be too large for its cores, machines or devices."""
@@ -80,6 +89,10 @@ class Candidate:
             if amount and reserved + amount > limit:
                 return False
         return True
+
+    def _measure_load(self) -> None:
+        self.busy: list[int] = [*map(max, self.used, map(add, self._foreign, self.reserved))]
+        self.load = max([self.busy[n] / self.total[n] for n in (CPU, MEMORY) if self.total[n]] or [1.0])
 
 
 def build_candidates(states: Iterable[ProviderState], context: PlacementContext) -> dict[str, Candidate]:

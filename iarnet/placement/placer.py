@@ -10,6 +10,7 @@ from iarnet.models.scheduling import PlacementContext, PolicyName
 from iarnet.placement.affinity import find_avoided_workload
 from iarnet.placement.candidates import Candidate, Request, build_candidates
 from iarnet.placement.capacity import add_reservation
+from iarnet.placement.devices import describe_device_shortage
 from iarnet.placement.filters import find_provider_rejection
 from iarnet.placement.local_search import Item, Option, reduce_cost
 from iarnet.placement.provider_heap import ProviderHeap
@@ -170,9 +171,9 @@ class Placer:
             return False
         if heap.has_terms and find_avoided_workload(request.demands, candidate.neighbors):
             return False
-        if request.needs_devices or candidate.state.capacity.machines:
+        if candidate.state.capacity.machines:
             return not find_provider_rejection(request.demands, self.get_state(candidate.id))
-        return True
+        return not (request.needs_devices and describe_device_shortage(request.demands, self.get_state(candidate.id)))
 
     def _add(self, booking: Booking) -> None:
         candidate = self._candidates[booking.provider_id]
@@ -185,11 +186,9 @@ class Placer:
         chosen, request = self._candidates[booking.provider_id], self._get_request(booking.demand)
         chosen.placed += sign
         for name in booking.names:
-            chosen.neighbors[name] += sign
+            chosen.neighbors[name] = chosen.neighbors.get(name, 0) + sign
         for candidate in self._ledgers[chosen.ledger]:
-            candidate.reserved = [
-                held + sign * n for held, n in zip(candidate.reserved, request.amounts, strict=True)
-            ]
+            candidate.reserve(request.amounts, sign)
             if request.needs_devices:
                 candidate.granted = self.get_state(candidate.id).granted
             self._changes.append(candidate)

@@ -9,7 +9,7 @@ from iarnet.placement.candidates import GPU, Candidate, Request
 from iarnet.placement.scorers import ORIGIN_SCORES, PLACEMENT_SCORERS
 from iarnet.providers.base import LOCAL_CLUSTER_ID
 
-SortKey = tuple[bool, float, bool, float, str]
+SortKey = tuple[bool, float, float, str]
 
 # More than the weights of any policy together: what a workload asks for comes before the policy.
 _PREFERENCE_WEIGHT = 10.0
@@ -60,13 +60,8 @@ class Rating:
         request, total = self._request, 0.0
         for scorer, weight in self._scorers:
             total += weight * scorer(request, candidate)
-        return (
-            self._prefers_cluster and candidate.id != LOCAL_CLUSTER_ID,
-            -total,
-            candidate.total[GPU] > 0 and not request.amounts[GPU],
-            -ORIGIN_SCORES[candidate.info.origin],
-            candidate.id,
-        )
+        tie = (2 if candidate.total[GPU] and not request.amounts[GPU] else 0) - ORIGIN_SCORES[candidate.origin]
+        return self._prefers_cluster and candidate.id != LOCAL_CLUSTER_ID, -total, tie, candidate.id
 
     def explain(self, candidate: Candidate) -> ProviderScore:
         """Return the weighted sum of the scorers, with each scorer's contribution and the provider's quote."""

@@ -7,11 +7,11 @@ from heapq import heapify, heappop, heappush
 from iarnet.placement.affinity import get_failure_domain
 from iarnet.placement.candidates import CPU, Candidate, Request
 from iarnet.placement.filters import passes_fixed_filters
-from iarnet.placement.policies import Rating, SortKey
+from iarnet.placement.policies import Rating
 from iarnet.placement.provider_ranks import count_array_elements
 
-_Entry = tuple[int, SortKey]
-"""The elements of the demand's array in a provider's failure domain, and the provider's key, which ends in its ID."""
+_Entry = tuple[int, bool, float, float, str]
+"""The elements of the demand's array in a provider's failure domain, and then the provider's `SortKey`."""
 
 
 class ProviderHeap:
@@ -44,10 +44,9 @@ class ProviderHeap:
             self._skipped &= excluded
         while self._heap:
             entry = self._heap[0]
-            candidate = self._candidates[id := entry[1][-1]]
-            if id in excluded:
+            if (id := entry[-1]) in excluded:
                 self._skipped.add(id)
-            elif self._entries[id] is entry and can_host(self, candidate):
+            elif self._entries[id] is entry and can_host(self, candidate := self._candidates[id]):
                 if entry[0] == self._count_elements(candidate):
                     return id
                 self.update([candidate])  # its domain has gained elements, so the new entry sorts after this one
@@ -73,7 +72,7 @@ class ProviderHeap:
         return known
 
     def _build_entry(self, candidate: Candidate) -> _Entry:
-        return self._count_elements(candidate), self._rating.build_sort_key(candidate)
+        return (self._count_elements(candidate) if self._level else 0, *self._rating.build_sort_key(candidate))
 
     def _count_elements(self, candidate: Candidate) -> int:
         return self._elements[get_failure_domain(candidate.info, self._level)] if self._level else 0

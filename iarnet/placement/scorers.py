@@ -4,6 +4,7 @@ A score depends only on the request and on that provider's node, so a placement 
 """
 
 from collections.abc import Callable, Mapping
+from functools import lru_cache
 from hashlib import blake2b
 from math import asin, cos, log, radians, sin, sqrt
 
@@ -38,9 +39,9 @@ def score_idle_cpu(request: Request, candidate: Candidate) -> float:
 
 def score_load(request: Request, candidate: Candidate) -> float:
     """Score by the busiest of CPU, memory and requested GPUs: 1 if idle, 0.5 if full, and less if overcommitted."""
-    kinds = (CPU, MEMORY, GPU) if request.amounts[GPU] else (CPU, MEMORY)
-    loads = [_measure_busy(candidate, kind) / candidate.total[kind] for kind in kinds if candidate.total[kind]]
-    return 1 / (1 + max(loads, default=1.0))
+    if request.amounts[GPU] and candidate.total[GPU]:
+        return 1 / (1 + max(candidate.load, candidate.busy[GPU] / candidate.total[GPU]))
+    return 1 / (1 + candidate.load)
 
 
 def score_latency(request: Request, candidate: Candidate) -> float:
@@ -50,12 +51,12 @@ def score_latency(request: Request, candidate: Candidate) -> float:
 
 def score_provider_origin(request: Request, candidate: Candidate) -> float:
     """Score by origin: internal, then external, then discovered."""
-    return ORIGIN_SCORES[candidate.info.origin]
+    return ORIGIN_SCORES[candidate.origin]
 
 
 def score_ownership(request: Request, candidate: Candidate) -> float:
     """Score this node's providers above those of peers, whose owners may evict what runs there."""
-    return float(candidate.info.origin != "discovered")
+    return float(candidate.origin != "discovered")
 
 
 def score_gpus(request: Request, candidate: Candidate) -> float:
@@ -64,7 +65,7 @@ def score_gpus(request: Request, candidate: Candidate) -> float:
     Work that needs no GPU gets 1 on a provider that has none, and 0 otherwise.
     """
     if not request.amounts[GPU]:
-        return float(not candidate.total[GPU])
+        return 0.0 if candidate.total[GPU] else 1.0
     if not (devices := candidate.state.capacity.devices):
         return 0.0
     demand = largest_resource_demand(request.demands, "gpu_millis")
@@ -99,7 +100,7 @@ def score_distance(request: Request, candidate: Candidate) -> float:
 
 def score_performance(request: Request, candidate: Candidate) -> float:
     """Score by the declared speed, reduced in proportion if the CPU would be overcommitted: 0.5 at a speed of 1."""
-    total, wanted = candidate.total[CPU], _measure_busy(candidate, CPU) + request.amounts[CPU]
+    total, wanted = candidate.total[CPU], candidate.busy[CPU] + request.amounts[CPU]
     speed = candidate.attributes.performance * (total / wanted if wanted > total > 0 else 1)
     return speed / (1 + speed)
 
@@ -153,14 +154,15 @@ def _rate_gpu(device: Device) -> float:
     return device.memory_bytes / (device.memory_bytes + 16 * GIB) * (1 - (device.utilization or 0) / 2)
 
 
-def _measure_busy(candidate: Candidate, kind: int) -> int:
-    return max(candidate.used[kind], candidate.foreign[kind] + candidate.reserved[kind])
-
-
 def _draw_waiting_time(request: Request, candidate: Candidate) -> float:
     """Draw an exponential variable from the seed. Each earlier placement of the same pass adds its mean."""
-    digest = blake2b(f"{request.context.seed}/{candidate.id}/{candidate.placed}".encode(), digest_size=6).digest()
-    return candidate.placed - log((int.from_bytes(digest) + 1) / 2**48)
+    return candidate.placed + _draw_exponential(request.context.seed, candidate.id, candidate.placed)
+
+
+@lru_cache(maxsize=4096)  # each kind of demand in a pass asks for the same draws
+def _draw_exponential(seed: int, provider_id: str, number: int) -> float:
+    digest = blake2b(f"{seed}/{provider_id}/{number}".encode(), digest_size=6).digest()
+    return -log((int.from_bytes(digest) + 1) / 2**48)
 
 
 def _measure_distance_km(request: Request, candidate: Candidate) -> float:

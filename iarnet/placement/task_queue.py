@@ -161,7 +161,8 @@ class _QueuePlanner:
         """Book a provider for every member, or for none."""
         # While a peer is asked, another task could take what the victims free.
         closed = self._held | self._promised | (self._peers if self._preemptions.has_victims(members[0]) else set())
-        bookings, counts = dict[str, Booking](), Counter[str]()
+        bookings: dict[str, Booking] = {}
+        counts: dict[str, int] = {}
         for task in members:
             excluded = frozenset((*closed, *self._list_refusals(task, counts)))
             if not (booking := self._placer.place(demand, excluded, name=task.id)):
@@ -171,7 +172,7 @@ class _QueuePlanner:
             if task.gang:  # a move could exceed what an owner has room for
                 booking.excluded = None
             bookings[task.id] = booking
-            counts[booking.provider_id] += 1
+            counts[booking.provider_id] = counts.get(booking.provider_id, 0) + 1
         self._bookings |= bookings
         return QueueDecision(members[0].id)
 

@@ -1,10 +1,12 @@
 """Policies and bids on two hosts with their own engines. A core costs 4 per hour on `node1`, and 1 on `node2`."""
 
 from collections.abc import Iterator
+from pathlib import Path
 from typing import Any
 
 import pytest
 
+from tests.e2e.busybox import application, worker
 from tests.e2e.cluster import ClusterNode, create_cluster, start_network, start_nodes
 from tests.e2e.harness import until
 from tests.e2e.tasks import IMAGE, describe_script, submit, wait_for_end
@@ -27,7 +29,7 @@ def node(tmp_path_factory: pytest.TempPathFactory, docker_url: str) -> Iterator[
         yield nodes[0]
 
 
-def test_policy_changes_while_running_and_the_lowest_quote_wins(node: ClusterNode) -> None:
+def test_policy_changes_while_running_and_the_lowest_quote_wins(node: ClusterNode, tmp_path: Path) -> None:
     assert run_task(node) == ("local-docker", 2.0)
 
     assert run_task(node, max_price=3) == ("node2", 0.5)
@@ -48,6 +50,11 @@ def test_policy_changes_while_running_and_the_lowest_quote_wins(node: ClusterNod
 
     node.ok("scheduler", "reset")
     assert node.api("GET", "/api/balancing-strategy").json() == {"strategy": "FirstFit"}
+
+    source = application(tmp_path / "bidder", worker("web", placement="{max_price: 9}"))
+    node.ok("deploy", source.url, "--name", "bidder")
+    workloads = node.api("GET", "/api/v1/workloads").json()["workloads"]
+    assert [each["provider_id"] for each in workloads] == ["node2"]
 
 
 def run_task(node: ClusterNode, **placement: Any) -> tuple[str, float]:

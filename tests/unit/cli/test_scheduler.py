@@ -16,7 +16,7 @@ Call = Callable[..., Result]
 def test_policy_is_set_and_reset(call: Call) -> None:
     assert "is energy, instead of the configured default" in call("scheduler", "set", "energy").stdout
     refused = call("scheduler", "set", "cheapest")
-    assert (refused.exit_code, "first-fit, bin-pack" in refused.stderr) == (2, True)
+    assert (refused.exit_code, "first-fit, bin-pack" in refused.stderr) == (3, True)
     assert json.loads(call("scheduler", "--json").stdout)["policy"] == "energy"
     assert "is default, as configured" in call("scheduler", "reset").stdout
     assert "lowest quote" in call("scheduler", "ls").stdout
@@ -39,7 +39,7 @@ def test_options_and_task_files_set_the_placement(call: Call) -> None:
         ("--max-price -1", "not a price"),
         ("--max-price nan", "not a price"),
         ("--spread node", "only to an array"),
-        ("--count 2 --spread rack", "'datacenter'"),
+        ("--count 2 --spread rack", "node, datacenter, region"),
     ],
 )
 def test_bad_placement_is_refused(call: Call, options: str, text: str) -> None:
