@@ -31,6 +31,7 @@ class PlacementList(Value):
     "/placements",
     operation_id="listPlacements",
     summary="List recent placement decisions",
+    responses=error_responses(),
     dependencies=[_READ_TASKS, _READ_APPS],
 )
 async def list_recent_placements(

@@ -9,7 +9,7 @@ from iarnet.models.placement import ProviderRejection, ProviderScore
 from iarnet.models.resources import Resources
 from iarnet.models.task import TaskKind, TaskState
 
-WorkloadKind = Literal["application"] | TaskKind
+WorkloadKind = Literal["application", TaskKind]
 
 MAX_DECISIONS_PER_TASK = 25
 """The newest decisions that are kept. A claim has no limit on its attempts."""

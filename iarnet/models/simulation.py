@@ -92,7 +92,7 @@ class SimulationResult(Value):
     """
 
     policy: PolicyName
-    lost_providers: tuple[str, ...] = ()
+    lost_providers: tuple[str, ...] = Field(default=(), examples=[["rack-2"]])
     workloads: tuple[SimulatedWorkload, ...] = ()
     lost_volumes: tuple[VolumeRecord, ...] = ()
     notes: tuple[str, ...] = ()
