@@ -22,7 +22,7 @@ _Mebibytes = Annotated[int, Field(ge=0, le=2**32), STRICT_NUMBER]
 
 
 class ResourceRequirements(Value):
-    """What an allocation holds, on one provider. Sizes are in MiB, and null selects the default.
+    """The capacity to hold, on one provider. Sizes are in MiB, and null selects the default.
 
     Attributes:
         cpu_cores: Defaults to 1.
@@ -78,7 +78,7 @@ class ResourceRequest(Value):
     placement: PlacementConstraints = PlacementConstraints()
 
     def to_spec(self) -> TaskSpec:
-        """Return what the queue places."""
+        """Return the spec that the queue places."""
         needs, default = self.required_resources, TaskResources()
         preferred = tuple(dict.fromkeys((*self.placement.data, *needs.preferred_models)))
         return TaskSpec(

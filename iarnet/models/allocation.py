@@ -11,7 +11,7 @@ _NAME_PREFIX = "iarnet-allocation-"
 
 
 class AllocationTerms(Value):
-    """What a row of the kind `allocation` has in addition to its spec.
+    """The timeout, duration and expiry of a row of the kind `allocation`.
 
     Attributes:
         task_type: The requester's description of the work. It does not affect placement.

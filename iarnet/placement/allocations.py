@@ -20,7 +20,7 @@ def find_member_obstacle(spec: TaskSpec, state: ProviderState, claim: ClaimState
 
 
 def describe_lost_device(allocation: Task, state: ProviderState) -> str:
-    """Return what is wrong with one of an assigned allocation's devices, or ""."""
+    """Return the problem with one of an assigned allocation's devices, or ""."""
     inventory = {device.id: device for device in state.capacity.devices}
     for id in (grant.device_id for grant in allocation.attempts[-1].devices):
         if id not in inventory:

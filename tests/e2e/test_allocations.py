@@ -92,6 +92,10 @@ def test_allocation_expires_on_time_across_a_restart(pair: Pair) -> None:
     competitor = submit_competitor(node)
     refused = node.cli("allocations", "create", "-m", "100Mi", "--provider", LOCAL_PROVIDER_ID, "--timeout", "1s")
     assert (refused.code != 0, "No capacity was found within 1 s" in refused.err) == (True, True), refused.err
+    member = ("-m", "64Mi", "--stop-grace-period", "0", "--allocation", allocation["allocation_id"])
+    claim = node.ok("--json", "claims", "create", *member, IMAGE, "sleep", "1000").json
+    assert (get_allocation(node, allocation)["members"], get_reserved_mib(node)) == ([claim["id"]], 100)
+    node.ok("claims", "release", claim["id"])
 
     node.kill()
     node.up()
