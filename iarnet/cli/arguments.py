@@ -21,7 +21,8 @@ _SET_HELP = (
     "working_dir, capabilities, drain_timeout, stop_grace_period; "
     "health.type, .path, .service, .port, .command, .interval, .timeout, .start_period, "
     ".retries; limits.connections, .pending, .requests, .retries; ejection.after, .for, .percent; "
-    "placement.provider, .region, .labels, .pool, .spread, .policy, .max_price, .affinity, .anti_affinity, .data."
+    "placement.provider, .region, .labels, .pool, .group, .spread, .policy, .max_price, .affinity, "
+    ".anti_affinity, .data."
 )
 
 AppArgument = Annotated[str, typer.Argument(metavar="APP", help="Application name.", show_default=False)]
