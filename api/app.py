@@ -68,7 +68,16 @@ from api.routes import (
     volumes,
     workflow_replay,
 )
-from api.routes.compat import agent_status, application, balancing, deploy, nodes, resource, resource_form, status
+from api.routes.compat import (
+    agent_status,
+    application,
+    balancing_strategy,
+    deploy,
+    nodes,
+    resource,
+    resource_form,
+    status,
+)
 from api.routes.compat import claims as compat_claims
 from api.routes.compat import host as compat_host
 from api.routes.compat import tasks as compat_tasks
@@ -152,7 +161,7 @@ ROUTERS = (
     peers.router,
     groups.router,
     *(pools.router, allocations.router),
-    *(scheduler.router, balancing.router),
+    *(scheduler.router, balancing_strategy.router),
     *(devices.router, agent_status.router),
     task_templates.router,
     leases.router,

@@ -17,7 +17,7 @@ from iarnet.gateway.base import Gateway
 from iarnet.groups.service import GroupService
 from iarnet.models.analysis import Analysis
 from iarnet.models.provider import ProviderHealth, ProviderInspection, ProviderRegistration
-from iarnet.models.scheduling import PolicyName
+from iarnet.models.scheduler import PolicyName
 from iarnet.models.source import GitSource, RemoteRefs
 from iarnet.models.workflow_io import ReplayReport
 from iarnet.monitoring.host_monitor import HostMonitor

@@ -7,7 +7,7 @@ from random import Random
 from iarnet.models.devices import Device
 from iarnet.models.provider import ProviderHealth, ProviderInfo, ProviderState
 from iarnet.models.resources import GIB, Capacity, ProviderLimits, Resources
-from iarnet.models.scheduling import PlacementContext, PolicyName, ProviderAttributes
+from iarnet.models.scheduler import PlacementContext, PolicyName, ProviderAttributes
 from iarnet.models.task import Task, TaskResources, TaskSpec
 from iarnet.models.task_queue import QueueSnapshot
 

@@ -77,7 +77,7 @@ def _solve(sizes: Sequence[Resources], providers: Sequence[ProviderState]) -> fl
     """Return a lower bound of the cost of placing all sizes: the generalized assignment problem."""
     import highspy
 
-    model = highspy.Highs()
+    model = highspy.Highs()  # type: ignore[no-untyped-call]
     for option, value in {"output_flag": False, "mip_rel_gap": _SOLVER_GAP, "time_limit": _SOLVER_TIMEOUT_S}.items():
         model.setOptionValue(option, value)
     placed = [[model.addBinary(obj=state.info.attributes.quote(size)) for state in providers] for size in sizes]

@@ -9,7 +9,7 @@ from bench.options import Options
 from bench.placement_cases import build_peer, build_queue, build_snapshot
 from bench.report import BenchmarkResult
 from iarnet.models.resources import GIB, Resources
-from iarnet.models.scheduling import POLICY_NAMES
+from iarnet.models.scheduler import POLICY_NAMES
 from iarnet.models.task_queue import QueueSnapshot
 from iarnet.placement.task_queue import plan_dispatch
 

@@ -12,7 +12,7 @@ from iarnet.models.placement import Placement, PlacementDemand
 from iarnet.models.plan import WARNING_PREFIX
 from iarnet.models.provider import ProviderState
 from iarnet.models.resources import Resources
-from iarnet.models.scheduling import PlacementContext
+from iarnet.models.scheduler import PlacementContext
 from iarnet.models.workflow_io import ChangeRequest
 from iarnet.placement.affinity import add_workloads, list_component_names
 from iarnet.placement.devices import release_instance_devices

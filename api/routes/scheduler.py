@@ -3,13 +3,14 @@
 from typing import Annotated
 
 from fastapi import APIRouter, Body
+from pydantic import Field
 
 from api.context import ApiContext
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import require
 from iarnet.models.base import Value
-from iarnet.models.scheduling import PolicyName
+from iarnet.models.scheduler import PolicyName
 from iarnet.placement.policies import PLACEMENT_POLICIES
 
 router = APIRouter(prefix="/api/v1/scheduler", tags=["providers"])
@@ -33,7 +34,7 @@ class SchedulerStatus(Value):
         policies: All that can be selected.
     """
 
-    policy: PolicyName
+    policy: PolicyName = Field(examples=["least-loaded"])
     configured_policy: PolicyName
     is_overridden: bool
     policies: list[PolicyDescription]

@@ -8,7 +8,7 @@ from api.schemas.requests import PlainText
 from iarnet.models.base import Timestamp, Value
 from iarnet.models.host import HostInfo
 from iarnet.models.provider import ProviderOrigin, ProviderType
-from iarnet.models.scheduling import StrictAttributes
+from iarnet.models.scheduler import StrictAttributes
 from iarnet.models.task import TaskResources, TaskState
 
 CheckName = Literal["settings", "connection", "prerequisites", "version", "permissions", "capacity"]

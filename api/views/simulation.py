@@ -14,7 +14,7 @@ from iarnet.models.instance import Instance
 from iarnet.models.lease import Lease
 from iarnet.models.placement import Placement
 from iarnet.models.provider import ProviderState
-from iarnet.models.scheduling import PlacementContext
+from iarnet.models.scheduler import PlacementContext
 from iarnet.models.simulation import Scenario, SimulatedWorkload, SimulationResult
 from iarnet.models.task import ACTIVE_STATES, WAITING_STATES, Task
 from iarnet.models.task_queue import QueueSnapshot

@@ -40,7 +40,7 @@ from iarnet.models.component import (
 )
 from iarnet.models.container import ContainerOptions
 from iarnet.models.listen_address import parse_host_ip
-from iarnet.models.scheduling import FAILURE_DOMAINS, parse_price
+from iarnet.models.scheduler import FAILURE_DOMAINS, parse_price
 from iarnet.models.variables import ALL_COMPONENTS, COMPOSE_SETTINGS, format_variable_key, parse_variable_key
 
 HEALTH_FIELDS = ("type", "path", "service", "port", "command", "interval", "timeout", "start_period", "retries")

@@ -20,7 +20,7 @@ AttributesOption = Annotated[
 
 def require_policy(name: str, where: str) -> str:
     """Return the name of a policy, or raise `InvalidInput` with all names."""
-    from iarnet.models.scheduling import POLICY_NAMES
+    from iarnet.models.scheduler import POLICY_NAMES
 
     if name not in POLICY_NAMES:
         raise InvalidInput(f"Unknown policy `{name}`.", where=where, hint=f"Use one of: {', '.join(POLICY_NAMES)}.")
@@ -38,7 +38,7 @@ def parse_attributes(texts: list[str] | None, current: dict[str, Any] | None = N
     """Return a provider's attributes as JSON values, with `KEY=VALUE` changes to `current`. Raises `InvalidInput`."""
     from pydantic import ValidationError
 
-    from iarnet.models.scheduling import ProviderAttributes
+    from iarnet.models.scheduler import ProviderAttributes
 
     given = parse_key_values(texts, "--attribute", example="core_price=0.02")
     hint = f"The attributes are: {', '.join(ProviderAttributes.model_fields)}."

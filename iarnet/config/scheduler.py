@@ -3,7 +3,7 @@
 from pydantic import Field
 
 from iarnet.models.base import Value
-from iarnet.models.scheduling import PolicyName
+from iarnet.models.scheduler import PolicyName
 
 
 class SchedulerSettings(Value):

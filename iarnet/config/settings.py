@@ -61,7 +61,7 @@ from iarnet.config.tasks import TaskSettings
 from iarnet.errors import InvalidConfig
 from iarnet.models.base import Value
 from iarnet.models.quantity import Millis, format_milli_units, format_size
-from iarnet.models.scheduling import NodeLocation, PlacementContext, ProviderAttributes
+from iarnet.models.scheduler import NodeLocation, PlacementContext, ProviderAttributes
 
 
 class Settings(Value):

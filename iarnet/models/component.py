@@ -8,7 +8,7 @@ from iarnet.models.base import STRICT_NUMBER, ComponentName, Value
 from iarnet.models.container import ContainerFile, ContainerOptions, HostName
 from iarnet.models.listen_address import HostIp
 from iarnet.models.resources import MIB, Resources
-from iarnet.models.scheduling import MAX_PRICE, FailureDomain, PolicyName, Spread
+from iarnet.models.scheduler import MAX_PRICE, FailureDomain, PolicyName, Spread
 
 ComponentKind = Literal["web", "api", "worker", "database", "cache", "queue", "job", "static"]
 EnvName = Annotated[str, StringConstraints(pattern=r"^[A-Za-z_][A-Za-z0-9_.-]*$", max_length=256)]

@@ -8,7 +8,7 @@ from iarnet.models.base import Timestamp, Value
 from iarnet.models.devices import GPU, Device, DeviceCounts, Devices, SupportedModels
 from iarnet.models.provider import ProviderCapabilities, ProviderStatus
 from iarnet.models.resources import Resources
-from iarnet.models.scheduling import ProviderAttributes
+from iarnet.models.scheduler import ProviderAttributes
 
 PROTOCOL_VERSION = 1
 """Version of the protocol between members. Nodes with different versions refuse each other's connections."""

@@ -8,7 +8,7 @@ from iarnet.models.base import Timestamp, Value, require_number
 from iarnet.models.devices import DeviceGrant
 from iarnet.models.instance import Instance
 from iarnet.models.resources import Capacity, ProviderLimits, Resources
-from iarnet.models.scheduling import ProviderAttributes, StrictAttributes
+from iarnet.models.scheduler import ProviderAttributes, StrictAttributes
 from iarnet.models.sharing import split_remote_id
 from iarnet.models.workload import WorkloadType
 

@@ -7,7 +7,7 @@ from pydantic import Field, StringConstraints, model_validator
 from iarnet.models.base import STRICT_NUMBER, ComponentName, Value
 from iarnet.models.devices import MAX_DEVICES, DeviceGrant, DeviceModel
 from iarnet.models.explanation import WorkloadKind
-from iarnet.models.scheduling import PolicyName
+from iarnet.models.scheduler import PolicyName
 from iarnet.models.task import TaskSpec
 from iarnet.models.volume import VolumeRecord
 

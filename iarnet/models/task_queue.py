@@ -9,7 +9,7 @@ from iarnet.models.lease import Lease
 from iarnet.models.preemption import MAX_PRIORITY
 from iarnet.models.provider import ProviderState
 from iarnet.models.resources import Resources
-from iarnet.models.scheduling import PlacementContext
+from iarnet.models.scheduler import PlacementContext
 from iarnet.models.task import Task, TaskSpec
 
 

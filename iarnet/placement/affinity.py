@@ -5,7 +5,7 @@ from collections.abc import Iterable, Mapping, Sequence
 
 from iarnet.models.placement import PlacementDemand
 from iarnet.models.provider import ProviderInfo
-from iarnet.models.scheduling import FailureDomain, PlacementContext
+from iarnet.models.scheduler import FailureDomain, PlacementContext
 from iarnet.models.task import Task
 
 

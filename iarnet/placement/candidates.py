@@ -8,7 +8,7 @@ from operator import add, sub
 from iarnet.models.placement import PlacementDemand
 from iarnet.models.provider import ProviderState
 from iarnet.models.resources import Resources
-from iarnet.models.scheduling import PlacementContext, PolicyName
+from iarnet.models.scheduler import PlacementContext, PolicyName
 from iarnet.placement.capacity import allocatable_resources, enforced_resources
 from iarnet.placement.filters import sum_resources
 
@@ -19,7 +19,7 @@ _KINDS = ("cpu_millis", "memory_bytes", "storage_bytes", "gpu_millis")
 
 
 class Request:
-    """What has to fit on one provider.
+    """Demands that have to fit on one provider.
 
     Attributes:
         amounts: The resources of all replicas of all demands.

@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from typing import NamedTuple
 
 from iarnet.models.placement import ProviderScore
-from iarnet.models.scheduling import PolicyName
+from iarnet.models.scheduler import PolicyName
 from iarnet.placement.candidates import GPU, Candidate, Request
 from iarnet.placement.scorers import ORIGIN_SCORES, PLACEMENT_SCORERS
 from iarnet.providers.base import LOCAL_CLUSTER_ID
@@ -16,7 +16,7 @@ _PREFERENCE_WEIGHT = 10.0
 
 
 class Policy(NamedTuple):
-    """What a policy prefers, and the weight of each scorer."""
+    """A policy's description, and the weight of each scorer."""
 
     description: str
     weights: Mapping[str, float]

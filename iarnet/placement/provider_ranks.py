@@ -6,7 +6,7 @@ from dataclasses import dataclass
 
 from iarnet.models.placement import PlacementDemand, ProviderAssignment, ProviderRejection, ProviderScore
 from iarnet.models.provider import ProviderState
-from iarnet.models.scheduling import PlacementContext, PolicyName
+from iarnet.models.scheduler import PlacementContext, PolicyName
 from iarnet.placement.affinity import find_avoided_workload, get_failure_domain
 from iarnet.placement.candidates import Candidate, Request, build_candidates
 from iarnet.placement.filters import CAPACITY_FILTERS, PLACEMENT_FILTERS, find_provider_rejection

@@ -6,7 +6,7 @@ from collections.abc import Collection, Mapping, Sequence
 from iarnet.errors import InsufficientCapacity, InvalidInput
 from iarnet.models.placement import Placement, PlacementDemand, ProviderAssignment
 from iarnet.models.provider import ProviderState
-from iarnet.models.scheduling import PlacementContext
+from iarnet.models.scheduler import PlacementContext
 from iarnet.placement.affinity import get_failure_domain
 from iarnet.placement.candidates import select_policy
 from iarnet.placement.failure import build_placement_error

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 
 from iarnet.models.placement import PlacementDemand, ProviderAssignment
 from iarnet.models.provider import ProviderState
-from iarnet.models.scheduling import PlacementContext
+from iarnet.models.scheduler import PlacementContext
 from iarnet.placement.affinity import add_workloads, get_failure_domain
 from iarnet.placement.capacity import add_reservation
 from iarnet.placement.failure import build_placement_error

@@ -1,1 +1,1 @@
-"""What the scheduler reads from the store. The decisions themselves are in `iarnet.placement`."""
+"""The scheduler's services around the store. The decisions themselves are in `iarnet.placement`."""

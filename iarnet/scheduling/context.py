@@ -4,7 +4,7 @@ from collections.abc import Collection, Iterable, Sequence
 
 from iarnet.models.component import PlacementConstraints
 from iarnet.models.provider import ProviderState
-from iarnet.models.scheduling import PlacementContext
+from iarnet.models.scheduler import PlacementContext
 from iarnet.models.sharing import is_borrowed
 from iarnet.models.task import ACTIVE_STATES, Task
 from iarnet.models.workload import is_task_app

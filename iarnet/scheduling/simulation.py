@@ -14,7 +14,7 @@ from iarnet.models.lease import Lease
 from iarnet.models.placement import PlacementDemand
 from iarnet.models.preemption import Preemption
 from iarnet.models.provider import ProviderState
-from iarnet.models.scheduling import PlacementContext
+from iarnet.models.scheduler import PlacementContext
 from iarnet.models.simulation import SimulatedOutcome, SimulatedWorkload
 from iarnet.models.task import WAITING_STATES, Task, TaskError
 from iarnet.models.task_queue import ProviderRefusal, QueueSnapshot

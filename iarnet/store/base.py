@@ -30,7 +30,7 @@ from iarnet.models.pool import Pool
 from iarnet.models.preemption import Preemption
 from iarnet.models.provider import ProviderRegistration, ProviderState
 from iarnet.models.resources import Resources
-from iarnet.models.scheduling import PolicyName
+from iarnet.models.scheduler import PolicyName
 from iarnet.models.sharing import PeerLease, Scope
 from iarnet.models.source import GitSource, SourceSnapshot
 from iarnet.models.task import Task, TaskKind, TaskLogLine, TaskState

@@ -5,7 +5,7 @@ from datetime import datetime
 
 from sqlalchemy import Connection, select
 
-from iarnet.models.scheduling import PolicyName
+from iarnet.models.scheduler import PolicyName
 from iarnet.store.database import Database
 from iarnet.store.statements import delete_rows, select_rows, upsert_row
 from iarnet.store.tables import last_placements, scheduler_policies

@@ -6,7 +6,7 @@ from typing import Protocol
 from iarnet.models.devices import DeviceGrant
 from iarnet.models.preemption import DEFAULT_MAX_PEER_PRIORITY
 from iarnet.models.provider import ProviderInfo
-from iarnet.models.scheduling import PlacementContext
+from iarnet.models.scheduler import PlacementContext
 from iarnet.models.task import Task, TaskNotice, TaskSpec
 from iarnet.models.task_files import FileLimits
 

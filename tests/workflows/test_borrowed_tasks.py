@@ -10,7 +10,7 @@ from iarnet.errors import InsufficientCapacity, ProviderRefused
 from iarnet.models.instance import InstanceSpec
 from iarnet.models.peer_workloads import MAX_PEER_TASKS
 from iarnet.models.resources import MIB, Resources
-from iarnet.models.scheduling import ProviderAttributes
+from iarnet.models.scheduler import ProviderAttributes
 from iarnet.models.workload import TASK_APP, TASK_EPOCH, build_task_instance_name
 from iarnet.providers.base import LOCAL_PROVIDER_ID
 from tests.contract.docker_engine import IMAGE

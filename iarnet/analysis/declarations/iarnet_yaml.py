@@ -30,7 +30,7 @@ from iarnet.models.component import (
 from iarnet.models.container import ContainerOptions
 from iarnet.models.edge import DependencyCondition, Edge
 from iarnet.models.resources import Resources
-from iarnet.models.scheduling import FAILURE_DOMAINS
+from iarnet.models.scheduler import FAILURE_DOMAINS
 
 _FILE_NAMES = ("iarnet.yaml", "iarnet.yml")
 PORT_PROTOCOLS = ("http", "grpc", "websocket", "tcp", "udp")

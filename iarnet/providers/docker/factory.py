@@ -11,7 +11,7 @@ from iarnet.docker_engine.registries import CredentialLookup, find_no_credential
 from iarnet.docker_engine.ssh import SshLogin, SshTunnel
 from iarnet.errors import InvalidInput
 from iarnet.models.provider import ProviderInfo, ProviderRegistration
-from iarnet.models.scheduling import ProviderAttributes
+from iarnet.models.scheduler import ProviderAttributes
 from iarnet.providers.base import LOCAL_PROVIDER_ID, SecretReader
 from iarnet.providers.devices.inventory import DeviceInventory
 from iarnet.providers.docker.gateway_container import DEFAULT_BASE_IMAGE, GatewayImage

@@ -8,7 +8,7 @@ import pytest
 from iarnet.errors import InsufficientCapacity
 from iarnet.models.component import PlacementConstraints
 from iarnet.models.placement import PlacementDemand
-from iarnet.models.scheduling import PlacementContext
+from iarnet.models.scheduler import PlacementContext
 from iarnet.models.task_queue import QueueSnapshot
 from iarnet.placement.affinity import list_task_names
 from iarnet.placement.task_queue import plan_dispatch

@@ -10,7 +10,7 @@ from iarnet.models.component import PlacementConstraints
 from iarnet.models.placement import PlacementDemand
 from iarnet.models.provider import ProviderState
 from iarnet.models.resources import GIB, MIB, ProviderLimits, Resources
-from iarnet.models.scheduling import POLICY_NAMES, PlacementContext, PolicyName
+from iarnet.models.scheduler import POLICY_NAMES, PlacementContext, PolicyName
 from iarnet.placement.placer import Booking, Placer, place
 from tests.unit.placement.test_policies import build_own, dispatch
 from tests.unit.placement.test_scheduler import demand

@@ -11,7 +11,7 @@ from iarnet.models.component import PlacementConstraints
 from iarnet.models.devices import Device, DeviceGrant
 from iarnet.models.provider import ProviderState
 from iarnet.models.resources import GIB, MIB, Resources
-from iarnet.models.scheduling import POLICY_NAMES, NodeLocation, PlacementContext, PolicyName, ProviderAttributes
+from iarnet.models.scheduler import POLICY_NAMES, NodeLocation, PlacementContext, PolicyName, ProviderAttributes
 from iarnet.models.task import TaskResources, TaskSpec
 from iarnet.models.task_queue import QueueSnapshot
 from iarnet.placement.policies import PLACEMENT_POLICIES

@@ -11,7 +11,7 @@ from iarnet.errors import AlreadyExists, InvalidInput, NotFound
 from iarnet.models.devices import Device
 from iarnet.models.explanation import WaitExplanation
 from iarnet.models.resources import GIB, Resources
-from iarnet.models.scheduling import ProviderAttributes
+from iarnet.models.scheduler import ProviderAttributes
 from iarnet.models.simulation import SimulatedProvider
 from iarnet.placement.explanations import MAX_STORED_PROVIDERS
 from iarnet.planning.task_lifecycle import withdraw_attempt

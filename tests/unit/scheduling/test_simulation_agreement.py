@@ -15,7 +15,7 @@ from api.views.simulation import simulate_scenario
 from iarnet.errors import IarnetError, InsufficientCapacity
 from iarnet.models.devices import Device
 from iarnet.models.resources import GIB, MIB, Resources
-from iarnet.models.scheduling import POLICY_NAMES, ProviderAttributes
+from iarnet.models.scheduler import POLICY_NAMES, ProviderAttributes
 from iarnet.models.simulation import Scenario, SimulatedProvider, SimulationResult
 from iarnet.models.task import Task, TaskSpec
 from iarnet.providers.memory.provider import MemoryProvider

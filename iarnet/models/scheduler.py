@@ -30,7 +30,7 @@ _PRICE_DIGITS = 9
 
 
 class ProviderAttributes(Value):
-    """What an owner declares about a provider. Nothing is measured, and all nodes must use the same currency."""
+    """A provider's declared attributes. Nothing is measured, and all nodes must use the same currency."""
 
     weight: float = Field(default=1.0, ge=0.001, le=1e6, description="share of the work under the policy `weighted`")
     performance: float = Field(default=1.0, ge=0.001, le=1e6, description="speed, relative to other providers")
@@ -88,7 +88,7 @@ class NodeLocation(Value):
 
 
 class PlacementContext(Value):
-    """What placement knows besides the demands and the providers.
+    """The inputs of placement besides the demands and the providers.
 
     Attributes:
         policy: The node's policy, for demands that select none.

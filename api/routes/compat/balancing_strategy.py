@@ -3,13 +3,14 @@
 from typing import Annotated, Literal, get_args
 
 from fastapi import APIRouter, Body
+from pydantic import Field
 
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import require
 from api.routes import scheduler
 from iarnet.models.base import Value
-from iarnet.models.scheduling import POLICY_NAMES
+from iarnet.models.scheduler import POLICY_NAMES
 
 router = APIRouter(prefix="/api/balancing-strategy", tags=["compat"])
 
@@ -33,7 +34,7 @@ _STRATEGIES = {_POLICIES[strategy]: strategy for strategy in get_args(BalancingS
 class CompatBalancing(Value):
     """The node's placement policy."""
 
-    strategy: BalancingStrategy
+    strategy: BalancingStrategy = Field(examples=["LeastLoaded"])
 
 
 @router.get(
