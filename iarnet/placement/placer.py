@@ -223,6 +223,6 @@ def _build_option(request: Request, candidate: Candidate) -> Option:
 
 
 def _measure_room(candidates: Sequence[Candidate]) -> list[float]:
-    """Return what is left on every one of the providers that share a ledger."""
+    """Return the amounts that are left on all of the providers that share a ledger."""
     rooms = ([max(0, limit - held) for limit, held in zip(c.limits, c.reserved, strict=True)] for c in candidates)
     return [min(amounts) for amounts in zip(*rooms, strict=True)]
