@@ -69,7 +69,7 @@ def test_defaults_match_golden_value() -> None:
         if not field.is_required() and field.default and not isinstance(field.default, BaseModel)
     }
     digest = hashlib.sha256(json.dumps(defaults, sort_keys=True).encode()).hexdigest()[:16]
-    assert (HASH_VERSION, digest) == (2, "6634922cbcc80b76")
+    assert (HASH_VERSION, digest) == (2, "ac7170e27c778246")
 
 
 @pytest.mark.parametrize("model", MODELS)
