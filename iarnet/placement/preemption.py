@@ -83,7 +83,7 @@ def release_leases(state: ProviderState, leases: Collection[Lease]) -> ProviderS
 
 
 def omit_storage(lease: Lease) -> Lease:
-    """Return what stopping a borrower's task frees. Its storage is held until the borrower removes the instance."""
+    """Return a borrower's lease without its storage, which is held until the borrower removes the instance."""
     return lease.model_copy(update={"resources": lease.resources.model_copy(update={"storage_bytes": 0})})
 
 

@@ -86,7 +86,7 @@ def plan_dispatch(snapshot: QueueSnapshot) -> list[QueueDecision]:
 
 
 class _QueuePlanner:
-    """What one pass has handed out so far. `members` is always a single task or a gang."""
+    """The capacity and the slots that one pass has handed out. `members` is always a single task or a gang."""
 
     def __init__(self, snapshot: QueueSnapshot) -> None:
         usable = [state for state in snapshot.providers if not state.info.adopted_origin_id]

@@ -76,7 +76,7 @@ class PeerPreemption:
         await asyncio.gather(*stops, return_exceptions=True)
 
     async def _select_victims(self, lease: PeerLease, entry: Lease) -> list[Lease] | None:
-        """Return what has to end so that an entry fits, including what is marked already; None if nothing helps."""
+        """Return the leases that must end so that an entry fits, including marked ones; None if nothing helps."""
         held = await self._accounting.list_origin_entries(lease.scope.origin_id)
         provider_ids = await self._accounting.nominations.list_competing_providers(entry.provider_id)
         leases = [x for x in await self._store.peer_leases.list() if x.scope.provider_id in provider_ids]
