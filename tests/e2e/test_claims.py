@@ -126,6 +126,8 @@ def test_concurrent_claims_from_three_nodes_never_share_a_device(nodes: Nodes, d
             granted = [f"{status['node_name']}/{each['device_id']}" for each in status["devices"]]
             assert list_devices(by_name[status["node_name"]], status["container_id"], devices) == granted
             node.api("POST", f"{_CLAIMS}/{claim['id']}/release").raise_for_status()
+        for node, claim in running:
+            wait_for_phase(node, claim["id"], "Released")
 
 
 def test_work_that_waits_for_a_borrowed_claim_does_not_block_the_owner(nodes: Nodes) -> None:
