@@ -1,4 +1,4 @@
-"""What the workflows of the queue share: waiting for an assignment, running its attempt, and stopping."""
+"""Steps that the workflows of the queue share: waiting for an assignment, running its attempt, and stopping."""
 
 import asyncio
 from collections.abc import Coroutine

@@ -1,4 +1,4 @@
-"""What a claim's row in the queue holds in addition to a task's."""
+"""The options and state that a claim's row in the queue holds in addition to a task's."""
 
 from typing import Annotated, Literal, Self
 

@@ -58,8 +58,9 @@ def usage_error(arguments: list[str]) -> str:
     dropped.
     """
     end = arguments.index("exec") + 1 if "exec" in arguments else len(arguments)
-    # The options of `run` end at the image, so a `--help` at the end would run the task.
+    # The options of `run` and `claims create` end at the image, so a `--help` at the end would start it.
     at = arguments.index("run") + 1 if "run" in arguments[:end] else end
+    at = arguments.index("create") + 1 if {"claims", "create"} <= set(arguments[:at]) else at
     done = CliRunner().invoke(app, [*arguments[:at], "--help", *arguments[at:end]])
     return "" if done.exit_code == 0 else done.stderr or str(done.exception)
 
