@@ -42,7 +42,8 @@ def node(tmp_path_factory: pytest.TempPathFactory, docker_url: str, dev: Path) -
     gpus = create_device(dev, "gpu0", model="T4", memory="16Gi"), create_device(dev, "gpu1")
     settings = configure_devices(*gpus, create_device(dev, "fpga0", "fpga", "U250"))
     settings |= {key: find_free_address() for key in ("IARNET_PEER_LISTEN_ADDR", "IARNET_NETWORK__JOIN_LISTEN_ADDR")}
-    with run_node(tmp_path_factory.mktemp("node"), docker_url, IARNET_GATEWAY__ENABLED="false", **settings) as made:
+    settings["IARNET_GATEWAY__ENABLED"] = "false"
+    with run_node(tmp_path_factory.mktemp("node"), docker_url, kind=NodeProcess, **settings) as made:
         yield made
 
 

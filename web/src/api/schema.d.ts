@@ -3848,7 +3848,7 @@ export interface components {
         };
         /**
          * AllocationTerms
-         * @description What a row of the kind `allocation` has in addition to its spec.
+         * @description The timeout, duration and expiry of a row of the kind `allocation`.
          *
          *     Attributes:
          *         task_type: The requester's description of the work. It does not affect placement.
@@ -5395,6 +5395,7 @@ export interface components {
         CompatBalancing: {
             /**
              * Strategy
+             * @example LeastLoaded
              * @enum {string}
              */
             strategy: "Default" | "FirstFit" | "BinPack" | "RoundRobin" | "LeastLoaded" | "Weighted" | "Geographic" | "Random" | "Performance" | "Cost" | "Energy";
@@ -8563,11 +8564,6 @@ export interface components {
             /** Node Id */
             node_id: string;
         };
-        /** HTTPValidationError */
-        HTTPValidationError: {
-            /** Detail */
-            detail: components["schemas"]["ValidationError"][];
-        };
         /**
          * HealthCheck
          * @description Readiness and liveness check of an instance. `retries` consecutive failures make it unhealthy.
@@ -10219,8 +10215,11 @@ export interface components {
              * @default []
              */
             victims: string[];
-            /** Kind */
-            kind: "application" | ("task" | "claim" | "allocation");
+            /**
+             * Kind
+             * @enum {string}
+             */
+            kind: "application" | "task" | "claim" | "allocation";
             /** Id */
             id: string;
             /**
@@ -10590,7 +10589,7 @@ export interface components {
         };
         /**
          * ProviderAttributes
-         * @description What an owner declares about a provider. Nothing is measured, and all nodes must use the same currency.
+         * @description A provider's declared attributes. Nothing is measured, and all nodes must use the same currency.
          */
         ProviderAttributes: {
             /**
@@ -11726,7 +11725,7 @@ export interface components {
         };
         /**
          * ResourceRequirements
-         * @description What an allocation holds, on one provider. Sizes are in MiB, and null selects the default.
+         * @description The capacity to hold, on one provider. Sizes are in MiB, and null selects the default.
          *
          *     Attributes:
          *         cpu_cores: Defaults to 1.
@@ -12399,6 +12398,7 @@ export interface components {
         SchedulerStatus: {
             /**
              * Policy
+             * @example least-loaded
              * @enum {string}
              */
             policy: "default" | "first-fit" | "bin-pack" | "round-robin" | "least-loaded" | "weighted" | "geographic" | "random" | "performance" | "cost" | "energy";
@@ -12563,8 +12563,11 @@ export interface components {
          *         is_hypothetical: It is one of the scenario's tasks.
          */
         SimulatedWorkload: {
-            /** Kind */
-            kind: "application" | ("task" | "claim" | "allocation");
+            /**
+             * Kind
+             * @enum {string}
+             */
+            kind: "application" | "task" | "claim" | "allocation";
             /** Id */
             id: string;
             /**
@@ -12629,6 +12632,9 @@ export interface components {
             /**
              * Lost Providers
              * @default []
+             * @example [
+             *       "rack-2"
+             *     ]
              */
             lost_providers: string[];
             /**
@@ -13702,19 +13708,6 @@ export interface components {
             /** P95 S */
             p95_s: (number | null)[] | null;
         };
-        /** ValidationError */
-        ValidationError: {
-            /** Location */
-            loc: (string | number)[];
-            /** Message */
-            msg: string;
-            /** Error Type */
-            type: string;
-            /** Input */
-            input: unknown;
-            /** Context */
-            ctx: Record<string, never>;
-        };
         /**
          * Variable
          * @description An environment variable. `component` is null for an application variable, and `value` is null for a secret.
@@ -14196,7 +14189,7 @@ export interface components {
         };
         /**
          * ProviderAttributes
-         * @description What an owner declares about a provider. Nothing is measured, and all nodes must use the same currency.
+         * @description A provider's declared attributes. Nothing is measured, and all nodes must use the same currency.
          */
         ProviderAttributesInput: {
             /**
@@ -14348,6 +14341,7 @@ export interface components {
         CompatBalancingInput: {
             /**
              * Strategy
+             * @example LeastLoaded
              * @enum {string}
              */
             strategy: "Default" | "FirstFit" | "BinPack" | "RoundRobin" | "LeastLoaded" | "Weighted" | "Geographic" | "Random" | "Performance" | "Cost" | "Energy";
@@ -20387,7 +20381,7 @@ export interface operations {
         parameters: {
             query?: {
                 /** @description Only decisions for this kind of workload. */
-                kind?: "application" | ("task" | "claim" | "allocation") | null;
+                kind?: "application" | "task" | "claim" | "allocation";
                 limit?: number;
             };
             header?: never;
@@ -20405,13 +20399,12 @@ export interface operations {
                     "application/json": components["schemas"]["PlacementList"];
                 };
             };
-            /** @description Validation Error */
-            422: {
+            default: {
                 headers: {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["HTTPValidationError"];
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
                 };
             };
         };

@@ -1,5 +1,5 @@
 import { useQuery } from "@tanstack/react-query";
-import { Square, TimerReset } from "lucide-react";
+import { CircleStop, TimerReset } from "lucide-react";
 import { Link } from "react-router";
 import {
   Alert,
@@ -41,7 +41,7 @@ export function AllocationPanel({ id, onAction, onClose }: AllocationPanelProps)
       )}
       {!allocation.ended_at && (
         <Button onClick={() => onAction({ action: "release", allocation })}>
-          <Square />
+          <CircleStop />
           {t("release.label")}
         </Button>
       )}

@@ -1,5 +1,5 @@
 import { keepPreviousData, useQuery } from "@tanstack/react-query";
-import { CalendarClock, Plus, Square, TimerReset } from "lucide-react";
+import { CalendarClock, CircleStop, Plus, TimerReset } from "lucide-react";
 import { useState } from "react";
 import {
   Button,
@@ -172,7 +172,7 @@ function AllocationRow({ allocation, onOpen, onAction }: RowActions & { allocati
             label={t("release.named", { name })}
             onClick={() => onAction({ action: "release", allocation })}
           >
-            <Square />
+            <CircleStop />
           </IconButton>
         )}
       </Td>

@@ -1,5 +1,5 @@
 import { useQuery } from "@tanstack/react-query";
-import { Square, Trash2 } from "lucide-react";
+import { CircleStop, Trash2 } from "lucide-react";
 import { useState } from "react";
 import { useNavigate, useParams } from "react-router";
 import type { Schemas } from "@/api/client";
@@ -29,7 +29,7 @@ import { AttemptsCard } from "@/features/tasks/TaskCards";
 import { TaskLog } from "@/features/tasks/TaskLog";
 import { BackLink, CopyableId, Facts, formatGrants, WhyButton } from "@/features/tasks/TaskParts";
 import { useLanguage } from "@/i18n";
-import { formatDuration } from "@/lib/format";
+import { formatDateTime, formatDuration } from "@/lib/format";
 import { ClaimActionDialog, getClaimName, type PendingAction, PhaseBadge } from "./ClaimParts";
 import { buildClaimCommand } from "./form";
 import { useT } from "./locales";
@@ -65,12 +65,13 @@ export default function ClaimPage() {
 
 function ClaimHeader({ claim, onAction }: { claim: Claim; onAction: (pending: PendingAction) => void }) {
   const t = useT();
+  const language = useLanguage();
   const { id, status, finished_at, expires_at } = claim;
   const isWaiting = status.phase === "Pending";
   const facts = [
     { label: "ID", value: <CopyableId id={id} /> },
     { label: t("claims.created"), value: <RelativeTime time={claim.created_at} /> },
-    { label: t("claims.expires"), value: !finished_at && expires_at && <RelativeTime time={expires_at} /> },
+    { label: t("claims.expires"), value: !finished_at && expires_at && formatDateTime(expires_at, language) },
     { label: t("claims.ended"), value: finished_at && <RelativeTime time={finished_at} /> },
     { label: t("claims.actor"), value: claim.actor },
   ];
@@ -84,7 +85,7 @@ function ClaimHeader({ claim, onAction }: { claim: Claim; onAction: (pending: Pe
           {(isWaiting || claim.attempts.length > 0) && <WhyButton id={id} isWaiting={isWaiting} />}
           {!finished_at && (
             <Button disabled={status.phase === "Terminating"} onClick={() => onAction({ action: "release", claim })}>
-              <Square />
+              <CircleStop />
               {t("release.label")}
             </Button>
           )}
@@ -113,7 +114,10 @@ function ClaimDetails({ claim }: { claim: Claim }) {
     { label: t("claims.node"), value: status.node_name },
     { label: t("claims.resource"), value: status.provider_id },
     { label: t("devices.title"), value: formatGrants(status.devices) },
-    { label: t("claims.container"), value: status.container_id.slice(0, 63) },
+    {
+      label: t("claims.container"),
+      value: status.container_id && <code className="text-[13px]">{status.container_id}</code>,
+    },
     { label: t("claims.restarts"), value: String(status.restarts) },
     { label: t("claims.idle"), value: !!status.idle_s && showSeconds(status.idle_s) },
   ];

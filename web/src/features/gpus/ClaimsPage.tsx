@@ -1,5 +1,5 @@
 import { keepPreviousData, useQuery } from "@tanstack/react-query";
-import { Gpu, Square, Trash2 } from "lucide-react";
+import { CircleStop, Gpu, Trash2 } from "lucide-react";
 import { useState } from "react";
 import { Link } from "react-router";
 import {
@@ -134,7 +134,7 @@ function ClaimRow({ claim, onAction }: { claim: Claim; onAction: (pending: Pendi
       </Td>
       <Td data-actions className="text-right">
         <IconButton size="sm" label={t(`${action}.named`, { name })} onClick={() => onAction({ action, claim })}>
-          {action === "delete" ? <Trash2 /> : <Square />}
+          {action === "delete" ? <Trash2 /> : <CircleStop />}
         </IconButton>
       </Td>
     </tr>

@@ -27,12 +27,14 @@ import { useT } from "./locales";
 import { DeletePoolDialog, PoolDialog } from "./PoolDialogs";
 import { type Pool, poolsQuery } from "./queries";
 
+/** Free capacity excludes the measured usage of other programs, which changes without a notice. */
+const MEASURE_INTERVAL_MS = 10_000;
 const AMOUNTS = ["cpu_millis", "memory_bytes", "storage_bytes", "gpu_millis"] as const;
 
 /** Show the pools with their summed capacity. `?dialog=create` opens the dialog that creates one. */
 export default function PoolsPage() {
   const t = useT();
-  const query = useQuery(poolsQuery);
+  const query = useQuery({ ...poolsQuery, refetchInterval: MEASURE_INTERVAL_MS });
   const own = useQuery(membersQuery).data?.own;
   const [dialog, setDialog] = useQueryParam("dialog");
   const [edited, setEdited] = useState<Pool>();
@@ -137,7 +139,7 @@ function CapacityMeter({ pool, amount }: { pool: Pool; amount: (typeof AMOUNTS)[
     <div data-amount={amount} className="flex flex-col gap-1.5">
       <p className="text-xs text-muted">{label}</p>
       <p className="text-[13px] font-medium tabular-nums">{t("free", { free: format(free), total: format(total) })}</p>
-      <Meter label={t("reserved", { name: label })} value={total - free} max={total} />
+      <Meter label={t("used", { name: label })} value={total - free} max={total} />
     </div>
   );
 }

@@ -12,7 +12,7 @@ export const en = {
   missing: "These members currently offer nothing to this node: {{names}}",
   amounts: { cpu_millis: "CPU cores", memory_bytes: "Memory", storage_bytes: "Storage", gpu_millis: "GPUs" },
   free: "{{free}} of {{total}} free",
-  reserved: "{{name}} reserved",
+  used: "{{name}} in use",
   name: "Name",
   about: "Description",
   nodes: "Nodes",

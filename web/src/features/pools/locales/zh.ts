@@ -15,7 +15,7 @@ export const zh: Translation<typeof en> = {
   missing: "以下成员目前未向本节点提供资源：{{names}}",
   amounts: { cpu_millis: "CPU 核心", memory_bytes: "内存", storage_bytes: "存储", gpu_millis: "GPU" },
   free: "空闲 {{free}} / {{total}}",
-  reserved: "已预留的{{name}}",
+  used: "{{name}}占用率",
   name: "名称",
   about: "描述",
   nodes: "节点",
