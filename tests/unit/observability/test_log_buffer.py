@@ -20,14 +20,14 @@ def read(buffer, redact=str, after=0, tail=None, **selection):
 def attached(tmp_path):
     """Return a buffer that receives the process's log, beside a file."""
     root, buffer = logging.getLogger(), LogBuffer()
-    handlers, level = root.handlers[:], root.level
+    handlers, level, config = root.handlers[:], root.level, structlog.get_config()
     settings = LoggingSettings(output=str(tmp_path / "node.log"))
     configure_logging(settings, lambda text: text.replace("hunter2", "***"), "api-token", buffer)
     yield buffer
     for handler in set(root.handlers) - set(handlers):
         handler.close()
     root.handlers[:], root.level = handlers, level
-    structlog.reset_defaults()
+    structlog.configure(**config)
 
 
 def test_own_and_library_entries_arrive_once_and_redacted(attached, caplog):
