@@ -7,7 +7,7 @@ from secrets import token_hex
 
 from iarnet.errors import Conflict, InsufficientCapacity, NotFound, PortTaken, error_from_details
 from iarnet.models.claim import Claim, ClaimSpec
-from iarnet.models.task import ACTIVE_STATES, WAITING_STATES, Task, TaskSpec
+from iarnet.models.task import ACTIVE_STATES, WAITING_STATES, Task, TaskSpec, TaskState
 from iarnet.planning.claim_lifecycle import build_claim_row, describe_claim, get_claim_state
 from iarnet.tasks.service import TaskService
 
@@ -67,7 +67,9 @@ class ClaimService:
 
     async def list_claims(self, limit: int, *, is_finished: bool | None = None) -> list[Claim]:
         """Return the newest claims, newest first: all, or those that are or are not in a final phase."""
-        states = {None: (), True: ("stopped", "failed"), False: (*WAITING_STATES, *ACTIVE_STATES)}[is_finished]
+        states: tuple[TaskState, ...] = ()
+        if is_finished is not None:
+            states = ("stopped", "failed") if is_finished else (*WAITING_STATES, *ACTIVE_STATES)
         rows = await self.tasks.store.tasks.list_tasks(states, limit, kind="claim")
         providers = await self.tasks.store.providers.list_states()
         return [describe_claim(row, providers) for row in rows]

@@ -13,7 +13,7 @@ _NO_DEVICES = "No GPUs or other devices. If this machine has some, run `iarnet d
 
 
 def list_gpus(ctx: typer.Context) -> None:
-    """List the GPUs and other devices of this node and its peers, and what holds them."""
+    """List the GPUs and other devices in the network."""
     session = get_session(ctx)
     found = session.client.get("gpus")
     if session.output.json or not (found["devices"] or found["counted"]):
