@@ -151,7 +151,7 @@ class Component(_message.Message):
         percent: int
         def __init__(self, after: _Optional[int] = ..., for_s: _Optional[float] = ..., percent: _Optional[int] = ...) -> None: ...
     class Placement(_message.Message):
-        __slots__ = ("providers", "regions", "labels", "spread")
+        __slots__ = ("providers", "regions", "labels", "spread", "pool", "group", "policy", "max_price", "affinity", "anti_affinity", "data")
         class LabelsEntry(_message.Message):
             __slots__ = ("key", "value")
             KEY_FIELD_NUMBER: _ClassVar[int]
@@ -163,11 +163,25 @@ class Component(_message.Message):
         REGIONS_FIELD_NUMBER: _ClassVar[int]
         LABELS_FIELD_NUMBER: _ClassVar[int]
         SPREAD_FIELD_NUMBER: _ClassVar[int]
+        POOL_FIELD_NUMBER: _ClassVar[int]
+        GROUP_FIELD_NUMBER: _ClassVar[int]
+        POLICY_FIELD_NUMBER: _ClassVar[int]
+        MAX_PRICE_FIELD_NUMBER: _ClassVar[int]
+        AFFINITY_FIELD_NUMBER: _ClassVar[int]
+        ANTI_AFFINITY_FIELD_NUMBER: _ClassVar[int]
+        DATA_FIELD_NUMBER: _ClassVar[int]
         providers: _containers.RepeatedScalarFieldContainer[str]
         regions: _containers.RepeatedScalarFieldContainer[str]
         labels: _containers.ScalarMap[str, str]
-        spread: bool
-        def __init__(self, providers: _Optional[_Iterable[str]] = ..., regions: _Optional[_Iterable[str]] = ..., labels: _Optional[_Mapping[str, str]] = ..., spread: _Optional[bool] = ...) -> None: ...
+        spread: _struct_pb2.Value
+        pool: str
+        group: str
+        policy: str
+        max_price: float
+        affinity: _containers.RepeatedScalarFieldContainer[str]
+        anti_affinity: _containers.RepeatedScalarFieldContainer[str]
+        data: _containers.RepeatedScalarFieldContainer[str]
+        def __init__(self, providers: _Optional[_Iterable[str]] = ..., regions: _Optional[_Iterable[str]] = ..., labels: _Optional[_Mapping[str, str]] = ..., spread: _Optional[_Union[_struct_pb2.Value, _Mapping]] = ..., pool: _Optional[str] = ..., group: _Optional[str] = ..., policy: _Optional[str] = ..., max_price: _Optional[float] = ..., affinity: _Optional[_Iterable[str]] = ..., anti_affinity: _Optional[_Iterable[str]] = ..., data: _Optional[_Iterable[str]] = ...) -> None: ...
     class Volume(_message.Message):
         __slots__ = ("name", "path", "read_only", "owner_component", "seed", "concurrent")
         NAME_FIELD_NUMBER: _ClassVar[int]
