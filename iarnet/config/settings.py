@@ -309,7 +309,7 @@ def _collection_kind(field: FieldInfo) -> CollectionKind:
 
 def _normalize(key: str, entry: ConfigValue) -> ConfigValue:
     field = list_config_keys()[key]
-    if Millis in get_args(field.annotation) or field.alias == "cpu":
+    if Millis in get_args(field.annotation) or field.alias in ("cpu", "gpu"):
         return replace(entry, value=str(entry.value))  # in YAML 8 means cores, not millicores
     if not isinstance(entry.value, str) or not _is_path(field) or entry.value.startswith("~"):
         return entry

@@ -181,6 +181,7 @@ def test_relative_paths_in_a_file_are_relative_to_it(load, tmp_path):
 
 def test_parses_yaml_cores_and_collections_from_variables(load):
     assert load("resource_limits: {cpu: 8, gpu: 0.5}").settings.resource_limits.cpu_millis == 8000
+    assert load("sharing: {gpu: 2}").settings.sharing.gpu_millis == 2000
     environ = {
         "IARNET_INITIAL_PEERS": "a:1, b:2",
         "IARNET_ALLOWED_HOSTS": '["x.example"]',
