@@ -11,6 +11,7 @@ from typing import Any, get_args
 from pydantic import ValidationError
 
 from iarnet.analysis.component_names import did_you_mean
+from iarnet.analysis.declarations.iarnet_yaml import PLACEMENT_KEYS
 from iarnet.analysis.declarations.quantities import (
     command_to_argv,
     parse_cpu_millis,
@@ -46,26 +47,13 @@ from iarnet.models.variables import ALL_COMPONENTS, COMPOSE_SETTINGS, format_var
 HEALTH_FIELDS = ("type", "path", "service", "port", "command", "interval", "timeout", "start_period", "retries")
 LIMIT_FIELDS = tuple(CircuitBreakerLimits.model_fields)
 EJECTION_FIELDS = ("after", "for", "percent")
-PLACEMENT_FIELDS = (
-    "provider",
-    "region",
-    "labels",
-    "pool",
-    "group",
-    "spread",
-    "policy",
-    "max_price",
-    "affinity",
-    "anti_affinity",
-    "data",
-)
 _INVALID_VALUE_HINT = "Set a different value, or an empty value to remove the override."
 _BACKING_KINDS = ("database", "cache", "queue")
 _GROUPS = {
     "health": HEALTH_FIELDS,
     "limits": LIMIT_FIELDS,
     "ejection": EJECTION_FIELDS,
-    "placement": PLACEMENT_FIELDS,
+    "placement": PLACEMENT_KEYS,
 }
 
 

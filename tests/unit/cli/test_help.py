@@ -50,5 +50,5 @@ def test_set_help_lists_every_override_key() -> None:
         "health": overrides.HEALTH_FIELDS,
         "limits": overrides.LIMIT_FIELDS,
         "ejection": overrides.EJECTION_FIELDS,
-        "placement": overrides.PLACEMENT_FIELDS,
+        "placement": overrides.PLACEMENT_KEYS,
     }
