@@ -1,18 +1,22 @@
 """Authentication and authorization, shared by the HTTP and gRPC APIs."""
 
 import hmac
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 
 from iarnet.errors import Forbidden
 from iarnet.models.access import LOCAL_ADMINISTRATOR, Action, Principal, Resource
 
-Authenticator = Callable[[str], Principal | None]
+Authenticator = Callable[[str], Awaitable[Principal | None]]
 """Returns the principal that a bearer token identifies, or None if the token is invalid."""
 
 
 def create_authenticator(token: str) -> Authenticator:
     """Return an authenticator that identifies the holder of the node's token as the local administrator."""
-    return lambda presented: LOCAL_ADMINISTRATOR if compare_tokens(presented, token) else None
+
+    async def authenticate(presented: str) -> Principal | None:
+        return LOCAL_ADMINISTRATOR if compare_tokens(presented, token) else None
+
+    return authenticate
 
 
 def authorize(principal: Principal, action: Action, resource: Resource) -> None:

@@ -50,7 +50,7 @@ class AuthMiddleware:
         if scope["type"] not in ("http", "websocket"):
             return await self.app(scope, receive, send)
         request = HTTPConnection(scope)
-        outcome = ANONYMOUS if scope["path"] in self.public_paths else self._check_request(request)
+        outcome = ANONYMOUS if scope["path"] in self.public_paths else await self._check_request(request)
         if isinstance(outcome, Principal):
             scope["user"] = outcome
             if SUBPROTOCOL in scope.get("subprotocols", ()):
@@ -62,28 +62,28 @@ class AuthMiddleware:
         page = login_page_response(request) if isinstance(error, Unauthorized) else None
         return await (page or problem_response(error))(scope, receive, send)
 
-    def _check_request(self, request: HTTPConnection) -> Principal | IarnetError:
+    async def _check_request(self, request: HTTPConnection) -> Principal | IarnetError:
         if error := check_host(request, self.allowed_hosts):
             return error
         origin = request.headers.get("origin")
         if origin is not None and not _is_same_origin(origin, request.headers.get("host", "")):
             hint = "Browsers may call the API only from the node's own origin."
             return Forbidden("Cross-origin requests are not allowed.", where="Origin", hint=hint)
-        principal = self._identify_principal(request)
+        principal = await self._identify_principal(request)
         if principal is None:
             hint = "Send `Authorization: Bearer TOKEN`. The token is in the file `token` in the data directory."
             return Unauthorized("Missing or invalid token.", where="Authorization", hint=hint)
         return principal
 
-    def _identify_principal(self, request: HTTPConnection) -> Principal | None:
+    async def _identify_principal(self, request: HTTPConnection) -> Principal | None:
         scheme, _, presented = request.headers.get("authorization", "").partition(" ")
-        if scheme.lower() == "bearer" and (principal := self.authenticate(presented.strip())):
+        if scheme.lower() == "bearer" and (principal := await self.authenticate(presented.strip())):
             return principal
         if request.scope["type"] == "websocket":
-            return self.authenticate(_read_subprotocol_token(request.scope))
+            return await self.authenticate(_read_subprotocol_token(request.scope))
         if request.scope["method"] != "GET":
             return None
-        if principal := self.authenticate(request.query_params.get("token", "")):
+        if principal := await self.authenticate(request.query_params.get("token", "")):
             return principal
         has_cookie = compare_tokens(request.cookies.get(DOCS_COOKIE, ""), self._docs_key())
         return _DOCS_READER if has_cookie and _is_documentation(request.url.path) else None

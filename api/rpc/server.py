@@ -93,7 +93,7 @@ class _AuthInterceptor(grpc.aio.ServerInterceptor):  # type: ignore[misc]
         if method in PUBLIC_METHODS:
             return handler and self._reader.wrap_handler(handler)
         try:
-            principal = self._identify_principal(handler_call_details.invocation_metadata)
+            principal = await self._identify_principal(handler_call_details.invocation_metadata)
             # Clients rely on UNIMPLEMENTED for unknown methods, for example to choose a reflection version.
             if handler is not None:
                 _authorize_method(principal, method)
@@ -101,10 +101,10 @@ class _AuthInterceptor(grpc.aio.ServerInterceptor):  # type: ignore[misc]
             return _create_rejection(error)
         return handler
 
-    def _identify_principal(self, metadata: Sequence[tuple[str, str | bytes]]) -> Principal:
+    async def _identify_principal(self, metadata: Sequence[tuple[str, str | bytes]]) -> Principal:
         header = next((str(value) for key, value in metadata if key == "authorization"), "")
         scheme, _, token = header.partition(" ")
-        if scheme.lower() == "bearer" and (principal := self._authenticate(token)):
+        if scheme.lower() == "bearer" and (principal := await self._authenticate(token)):
             return principal
         hint = "Send the metadata `authorization: Bearer TOKEN` with the file `token` from the data directory."
         raise Unauthorized("Missing or invalid token.", where="authorization", hint=hint)

@@ -27,7 +27,7 @@ ROUTES = [route for router in ROUTERS for route in router.routes]
 ANALYZE = "/CodeAnalysisService/AnalyzeCode"
 
 
-def authenticate(token: str) -> Principal | None:
+async def authenticate(token: str) -> Principal | None:
     """Identify the token `not-ACTION` as a principal with every permission but that one."""
     if not token.startswith("not-"):
         return None
