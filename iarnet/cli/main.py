@@ -1,4 +1,4 @@
-"""Entry point and command tree of the `iarnet` CLI."""
+"""Entry point and global options of the `iarnet` CLI."""
 
 import gc
 import os
@@ -11,51 +11,10 @@ import typer
 from typer.core import TyperGroup, TyperOption
 from typer.main import get_command
 
-from iarnet.cli.commands import (
-    adopt,
-    allocations,
-    analyze,
-    app_details,
-    apps,
-    ca,
-    changes,
-    claims,
-    code,
-    console,
-    doctor,
-    domains,
-    env,
-    events,
-    exec,
-    gpus,
-    groups,
-    host,
-    leases,
-    logs,
-    network,
-    node,
-    peers,
-    pools,
-    providers,
-    reconcile,
-    registries,
-    repository,
-    run,
-    scheduler,
-    secrets,
-    simulate,
-    task_files,
-    task_templates,
-    tasks,
-    temporal,
-    top,
-    traffic,
-    usage,
-    volumes,
-    why,
-)
+from iarnet.cli.command_groups import add_commands
+from iarnet.cli.command_tree import COMMANDS, HELP_SECTIONS
 from iarnet.cli.exit_codes import EXIT_INTERRUPTED, exit_code_for
-from iarnet.cli.help import PlainHelpCommand, format_command_sections
+from iarnet.cli.help import format_command_sections
 from iarnet.cli.output import ConsoleOutput
 from iarnet.cli.session import CliSession
 from iarnet.cli.suggestions import suggest_command
@@ -63,36 +22,6 @@ from iarnet.errors import IarnetError
 
 GLOBAL_OPTIONS = {"--json": 0, "--server": 1, "--token": 1, "--config": 1, "--data-dir": 1}
 """Global options and the number of values that each takes."""
-_EPILOG = "Global options: --json, --server, --token, --config, --data-dir. See `iarnet --help`."
-HELP_SECTIONS = {
-    "Deploy": ("deploy", "import", "branches", "analyze", "plan", "export", "retry", "rollback", "cancel", "code"),
-    "Manage applications": ("start", "stop", "restart", "scale", "exec", "delete", "env", "secrets", "volumes"),
-    "Tasks": ("run", "tasks", "claims", "allocations"),
-    "Inspect": ("apps", "status", "usage", "top", "logs", "events", "why", "simulate", "replay"),
-    "Traffic": ("domains", "routes", "endpoints", "ca"),
-    "Node and providers": (
-        "up",
-        "api",
-        "worker",
-        "node",
-        "providers",
-        "gpus",
-        "pools",
-        "scheduler",
-        "registries",
-        "network",
-        "peers",
-        "groups",
-        "leases",
-        "adopt",
-        "reconcile",
-        "temporal",
-        "console",
-        "doctor",
-        "config",
-        "version",
-    ),
-}
 
 
 class RootCommandGroup(TyperGroup):
@@ -128,21 +57,6 @@ class RootCommandGroup(TyperGroup):
             # The reader closed the pipe. Redirect stdout so that the flush at exit does not fail too.
             os.dup2(os.open(os.devnull, os.O_WRONLY), 1)
             raise typer.Exit(0) from None
-
-
-class DefaultListGroup(TyperGroup):
-    """Command group that defaults to `ls`, as in `iarnet apps` and `iarnet routes shop`."""
-
-    def parse_args(self, ctx: Any, args: list[str]) -> list[str]:
-        """Insert `ls` if the arguments name no subcommand."""
-        takes_argument = any(parameter.param_type_name == "argument" for parameter in self.commands["ls"].params)
-        is_for_list = not args or (
-            (takes_argument or args[0][:1] == "-") and args[0] not in (*self.commands, "--help")
-        )
-        # During shell completion the arguments may be incomplete.
-        if is_for_list and not ctx.resilient_parsing:
-            args = ["ls", *args]
-        return super().parse_args(ctx, args)
 
 
 def main() -> None:
@@ -202,232 +116,8 @@ def _build_app() -> typer.Typer:
         pretty_exceptions_enable=False,
         rich_markup_mode=None,
     )
-    commands: dict[str, Any] = {
-        "deploy": changes.deploy_app,
-        "import": apps.import_app,
-        "branches": repository.list_branches,
-        "analyze": analyze.analyze,
-        "plan": apps.show_plan,
-        "export": repository.export_app,
-        "retry": changes.retry_app,
-        "rollback": changes.roll_back_app,
-        "cancel": changes.cancel_change,
-        "start": changes.start_app,
-        "stop": changes.stop_app,
-        "restart": changes.restart_app,
-        "scale": changes.scale_app,
-        "delete": changes.delete_app,
-        "status": apps.show_status,
-        "usage": usage.show_usage,
-        "top": top.show_top,
-        "gpus": gpus.list_gpus,
-        "logs": logs.show_logs,
-        "events": events.show_events,
-        "why": why.explain_placement,
-        "simulate": simulate.simulate_scenario,
-        "replay": node.replay_run,
-        "endpoints": traffic.list_endpoints,
-        "ca": ca.print_ca_certificate,
-        "console": console.print_sign_in_link,
-        "up": node.start_node,
-        "api": node.start_api_server,
-        "worker": node.start_worker,
-        "adopt": adopt.adopt_app,
-        "reconcile": reconcile.reconcile_providers,
-        "doctor": doctor.run_doctor,
-        "config": node.show_config,
-        "version": node.show_version,
-    }
-    for name, command in commands.items():
-        root.command(name, cls=PlainHelpCommand, epilog=_EPILOG)(command)
-    options_first = {"allow_interspersed_args": False}
-    root.command("exec", cls=PlainHelpCommand, context_settings=options_first)(exec.exec_command)
-    root.command("run", cls=PlainHelpCommand, context_settings=options_first, epilog=_EPILOG)(run.run_task)
-    for group in (
-        _build_tasks_group(),
-        *(_build_claims_group(), _build_allocations_group(), _build_pools_group()),
-        _build_scheduler_group(),
-        _build_group("groups", "List and manage groups of nodes that share a queue.", **groups.COMMANDS),
-        _build_group(
-            "apps",
-            "List and describe applications.",
-            ls=apps.list_apps,
-            edit=app_details.edit_app,
-            diff=app_details.diff_revisions,
-        ),
-        _build_group(
-            "routes",
-            "List and manage traffic routes.",
-            ls=traffic.list_routes,
-            add=traffic.add_route,
-            rm=traffic.remove_route,
-        ),
-        _build_group(
-            "domains",
-            "List and manage domains.",
-            ls=domains.list_domains,
-            add=domains.add_domain,
-            rm=domains.remove_domain,
-        ),
-        _build_group(
-            "env",
-            "List and manage environment variables.",
-            ls=env.list_variables,
-            set=env.set_variables,
-            unset=env.unset_variables,
-            **{"import": env.import_variables},
-        ),
-        _build_group(
-            "secrets",
-            "List and manage secrets.",
-            ls=secrets.list_secrets,
-            set=secrets.set_secret,
-            rm=secrets.delete_secret,
-        ),
-        _build_group(
-            "registries",
-            "List and manage registry credentials.",
-            ls=registries.list_registries,
-            login=registries.log_in,
-            logout=registries.log_out,
-        ),
-        _build_group(
-            "code",
-            "Browse, edit and deploy source code.",
-            ls=code.list_files,
-            cat=code.print_file,
-            diff=code.show_diff,
-            save=code.save_files,
-            log=code.list_edits,
-            deploy=code.deploy_edits,
-            patch=code.print_patch,
-            discard=code.discard_edits,
-        ),
-        _build_group("volumes", "List and delete volumes.", ls=volumes.list_volumes, rm=volumes.delete_volume),
-        _build_group(
-            "leases",
-            "List and evict other members' applications.",
-            ls=leases.list_leases,
-            evict=leases.evict_lease,
-            readmit=leases.readmit_lease,
-            purge=leases.purge_lease,
-        ),
-        _build_group(
-            "providers",
-            "List and manage providers.",
-            ls=providers.list_providers,
-            add=providers.add_provider,
-            edit=providers.edit_provider,
-            test=providers.check_provider,
-            refresh=providers.refresh_provider,
-            rm=providers.remove_provider,
-        ),
-        _build_group(
-            "peers",
-            "List, add and test the other nodes.",
-            ls=peers.list_peers,
-            add=peers.add_peer,
-            test=peers.check_peer,
-            rm=peers.remove_peer,
-        ),
-    ):
-        root.add_typer(group, name=group.info.name)
-    tools = typer.Typer(help="Use Temporal's own tools with this node.", no_args_is_help=True, rich_markup_mode=None)
-    tools.command("setup", cls=PlainHelpCommand, epilog=_EPILOG)(temporal.set_up_temporal)
-    root.add_typer(tools, name="temporal")
-    this_node = typer.Typer(help="Show the node's host and its own log.", no_args_is_help=True, rich_markup_mode=None)
-    this_node.command("info", cls=PlainHelpCommand, epilog=_EPILOG)(host.show_node_info)
-    this_node.command("logs", cls=PlainHelpCommand, epilog=_EPILOG)(host.show_node_logs)
-    root.add_typer(this_node, name="node")
-    members = typer.Typer(
-        help="Create, join and manage a network of nodes.", no_args_is_help=True, rich_markup_mode=None
-    )
-    for name, command in network.COMMANDS.items():
-        members.command(name, cls=PlainHelpCommand, epilog=_EPILOG)(command)
-    root.add_typer(members, name="network")
+    add_commands(root, COMMANDS)
     return root
-
-
-def _build_tasks_group() -> typer.Typer:
-    group = _build_group(
-        "tasks",
-        "List and manage tasks and their templates.",
-        ls=tasks.list_tasks,
-        show=tasks.show_task,
-        logs=tasks.show_task_logs,
-        files=task_files.list_task_files,
-        download=task_files.download_task_files,
-        queue=tasks.show_queue,
-        submit=tasks.submit_tasks,
-        wait=tasks.wait_for_tasks,
-        stop=tasks.stop_tasks,
-        rm=tasks.remove_tasks,
-    )
-    templates = _build_group(
-        "templates",
-        "List and manage task templates.",
-        ls=task_templates.list_templates,
-        show=task_templates.show_template,
-        set=task_templates.set_template,
-        rm=task_templates.delete_template,
-    )
-    group.add_typer(templates, name="templates")
-    return group
-
-
-def _build_allocations_group() -> typer.Typer:
-    return _build_group(
-        "allocations",
-        "List, reserve and release capacity.",
-        ls=allocations.list_allocations,
-        show=allocations.show_allocation,
-        create=allocations.create_allocation,
-        renew=allocations.renew_allocation,
-        release=allocations.release_allocation,
-    )
-
-
-def _build_scheduler_group() -> typer.Typer:
-    summary = "Show and set the placement policy."
-    return _build_group(
-        "scheduler", summary, ls=scheduler.list_policies, set=scheduler.set_policy, reset=scheduler.reset_policy
-    )
-
-
-def _build_pools_group() -> typer.Typer:
-    return _build_group(
-        "pools",
-        "List and manage pools of nodes and providers.",
-        ls=pools.list_pools,
-        show=pools.show_pool,
-        create=pools.create_pool,
-        edit=pools.edit_pool,
-        rm=pools.delete_pool,
-    )
-
-
-def _build_claims_group() -> typer.Typer:
-    group = _build_group(
-        "claims",
-        "Claim GPUs for containers that are kept running.",
-        ls=claims.list_claims,
-        get=claims.show_claim,
-        logs=claims.show_claim_logs,
-        release=claims.release_claims,
-        rm=claims.remove_claims,
-    )
-    options_first = {"allow_interspersed_args": False}
-    group.command("create", cls=PlainHelpCommand, context_settings=options_first, epilog=_EPILOG)(claims.create_claim)
-    return group
-
-
-def _build_group(name: str, summary: str, **commands: Any) -> typer.Typer:
-    group = typer.Typer(
-        name=name, help=f"{summary}\n\nThe default command is `ls`.", cls=DefaultListGroup, rich_markup_mode=None
-    )
-    for command_name, command in commands.items():
-        group.command(command_name, cls=PlainHelpCommand, epilog=_EPILOG)(command)
-    return group
 
 
 def _hoist_global_options(args: list[str], run_options: Collection[str]) -> list[str]:

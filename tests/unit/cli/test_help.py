@@ -7,7 +7,8 @@ from typer.main import get_command
 from typer.testing import CliRunner
 
 from iarnet.analysis import overrides
-from iarnet.cli.main import HELP_SECTIONS, app
+from iarnet.cli.command_tree import HELP_SECTIONS
+from iarnet.cli.main import app
 
 COMMANDS = get_command(app).commands
 GROUPS = {name: command.commands for name, command in COMMANDS.items() if hasattr(command, "commands")}
