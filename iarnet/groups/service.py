@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping
+from typing import Literal
 
 import structlog
 
@@ -119,7 +120,7 @@ class GroupService:
         await self._calls.call(node.id, INVITE_TO_GROUP, payload, timeout_s=CALL_TIMEOUT_S)
 
     async def join(self, group: str) -> Group:
-        """Accept an invitation. Nothing changes for a member.
+        """Accept an invitation. Nothing changes for a member. A name stands for an invitation, if there is one.
 
         Raises:
             Conflict: The group is full.
@@ -127,7 +128,7 @@ class GroupService:
             Forbidden: The invitation is no longer valid.
             NodeUnreachable: No leader answers.
         """
-        credentials, entry = self._require_credentials(), self._find(group)
+        credentials, entry = self._require_credentials(), self._find(group, preferred="invited")
         if entry.state == "invited":
             self.table.require_unused_name(entry.name)
             try:
@@ -258,10 +259,10 @@ class GroupService:
     def _list_statuses(self) -> dict[str, PeerStatus]:
         return {peer.info.id: peer.status for peer in self._host.list_peers() if peer.verified}
 
-    def _find(self, group: str) -> GroupEntry:
+    def _find(self, group: str, preferred: Literal["member", "invited"] = "member") -> GroupEntry:
         entries = self._list_entries()
         named = [entry for entry in entries if entry.name == group]
-        found = [e for e in entries if e.id == group] or [e for e in named if e.state == "member"] or named
+        found = [e for e in entries if e.id == group] or [e for e in named if e.state == preferred] or named
         if not found:
             hint = "List groups with `iarnet groups ls`. To join one, ask a member to run `iarnet groups invite`."
             message = f"This node is not a member of group {group!r}, and has no invitation to it."

@@ -323,8 +323,9 @@ async def test_hostile_messages_change_nothing(add_node: AddNode) -> None:
     with pytest.raises(Conflict, match="too many open invitations"):
         await eve.invite(ann, excess)
     assert ann.groups.get("lab").id == entry.id, "an invitation does not hide the group with its name"
-    with pytest.raises(AlreadyExists):
-        await ann.groups.join(accepted[0])
+    for group in (accepted[0], "lab"):
+        with pytest.raises(AlreadyExists):
+            await ann.groups.join(group)
     await ann.groups.leave(accepted[0])
     await eve.invite(ann, excess)
 
