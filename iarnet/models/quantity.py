@@ -35,12 +35,16 @@ def parse_milli_units(value: object) -> int:
     """Parse cores or devices into thousandths: "8" is 8000, "0.5" is 500 and "250m" is 250.
 
     Raises:
-        ValueError: The value is malformed or too large.
+        ValueError: The value is malformed, too large, or so small that it would be rounded to zero.
     """
     match = _NUMBER.fullmatch(str(value).strip())
     if isinstance(value, bool) or not match:
         raise ValueError("must be a number such as 8, 0.5 or 250m")
-    return _scale(float(match[1]) if "." in match[1] else int(match[1]), 1 if match[2] else 1000)
+    amount = float(match[1]) if "." in match[1] else int(match[1])
+    millis = _scale(amount, 1 if match[2] else 1000)
+    if amount and not millis:
+        raise ValueError("is too small; the smallest amount is 0.001")
+    return millis
 
 
 def parse_duration(value: object) -> float:

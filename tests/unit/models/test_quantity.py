@@ -36,6 +36,12 @@ def test_rejects_invalid_core_count(text):
         parse_milli_units(text)
 
 
+@pytest.mark.parametrize("text", ["0.0001", "0.4m", 0.0004])
+def test_rejects_amount_that_would_become_zero(text):
+    with pytest.raises(ValueError, match="too small"):
+        parse_milli_units(text)
+
+
 @pytest.mark.parametrize(
     ("text", "size"),
     [
