@@ -161,6 +161,8 @@ def test_claims_that_cannot_run_fail_with_the_reason(nodes: Nodes) -> None:
     assert (too_large.status_code, "can never fit" in too_large.text) == (409, True), too_large.text
     missing = node.cli("claims", "create", "--gpus", "1", "--cpu", "0.1", "iarnet.invalid/missing:1")
     assert (missing.code != 0, "ImageUnavailable" in missing.err) == (True, True), missing.err
+    brief = node.cli("claims", "create", "--cpu", "0.1", "--provider", "local-docker", IMAGE, "sleep", "0.4")
+    assert (brief.code != 0, "5 times in a row" in brief.err) == (True, True), brief.err
     status = wait_for_phase(node, crashing, "Failed")
     assert (status["error"]["code"], status["restarts"], "code 3" in status["reason"]) == ("CrashLoop", 4, True)
     assert list_claims(node) == []

@@ -23,6 +23,8 @@ from iarnet.models.quantity import format_milli_units, format_uptime, parse_dura
 from iarnet.models.task import MAX_LOG_PAGE_LINES
 
 _POLL_S = 0.3
+_MIN_UPTIME_S = 1.5
+"""A container whose command fails at once is briefly Running too."""
 
 _ClaimArgument = Annotated[str, typer.Argument(metavar="ID", help="Claim ID.", show_default=False)]
 _ClaimsArgument = Annotated[list[str], typer.Argument(metavar="ID...", help="Claim IDs.", show_default=False)]
@@ -73,7 +75,7 @@ def create_claim(
     if detach:
         session.output.print_result(claim, claim.id)
     else:
-        _print_claim(session, _wait_until_running(session, claim))
+        _print_claim(session, _wait_until_stable(session, claim))
 
 
 def list_claims(
@@ -151,6 +153,16 @@ def _fetch_claim(session: CliSession, claim_id: str) -> Claim:
     if not re.fullmatch("[a-z0-9]{1,32}", claim_id):
         raise InvalidInput(f"Invalid claim ID `{claim_id}`.", where="ID", hint="List claims with `iarnet claims ls`.")
     return _parse_claim(session.client.get("claims", claim_id))
+
+
+def _wait_until_stable(session: CliSession, claim: Claim) -> Claim:
+    """Wait until one container has kept running for `_MIN_UPTIME_S`. Raises the reason if the claim ends before."""
+    while True:
+        started = _wait_until_running(session, claim)
+        time.sleep(_MIN_UPTIME_S)
+        claim = _fetch_claim(session, claim.id)
+        if (claim.status.phase, claim.status.container_id) == ("Running", started.status.container_id):
+            return claim
 
 
 def _wait_until_running(session: CliSession, claim: Claim) -> Claim:
