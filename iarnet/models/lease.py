@@ -1,6 +1,8 @@
 """Leases on a provider's resources."""
 
 from collections.abc import Iterable
+from dataclasses import dataclass
+from datetime import datetime
 from typing import Literal
 
 from iarnet.models.base import Timestamp, Value
@@ -43,6 +45,22 @@ class Lease(Value):
     granted_at: Timestamp | None = None
     preemption: Preemption | None = None
     is_claim: bool = False
+
+    def has_expired(self, now: datetime) -> bool:
+        """Return whether the lease is a reservation whose expiry time has passed."""
+        return self.state == "reserved" and self.expires_at is not None and self.expires_at <= now
+
+
+@dataclass(frozen=True, kw_only=True)
+class LeaseChange:
+    """A lease that began (`before` is None), changed, or ended (`after` is None) at the time `at`.
+
+    An expired lease ended at its expiry. If it is then activated or reserved again, it begins anew.
+    """
+
+    before: Lease | None
+    after: Lease | None
+    at: datetime
 
 
 def select_counted(leases: Iterable[Lease]) -> list[Lease]:

@@ -13,8 +13,9 @@ from iarnet.models.source import GitSource
 from iarnet.models.workload import is_task_app
 from iarnet.store.base import Clock
 from iarnet.store.database import Database
+from iarnet.store.ledger import release_app_leases
 from iarnet.store.statements import delete_rows, select_rows
-from iarnet.store.tables import app_controls, apps, deployments, leases, ports, sources
+from iarnet.store.tables import app_controls, apps, deployments, ports, sources
 from iarnet.store.traffic import increment_traffic_version
 
 _APPS = select(apps).order_by(apps.c.name)
@@ -76,11 +77,11 @@ class SqlAppRepository:
 
     async def delete(self, name: str) -> None:
         """Delete the app with its leases, ports and dependent rows."""
-        await self._database.write(lambda connection: delete_app(connection, name))
+        await self._database.write(lambda connection: delete_app(connection, name, self._clock()))
 
     async def discard(self, app: App, run_id: str = "") -> bool:
         """Check that the app is unused and delete it, in one serializable transaction."""
-        return await self._database.write_serializable(lambda connection: _discard(connection, app, run_id))
+        return await self._database.write_serializable(lambda c: _discard(c, app, run_id, self._clock()))
 
     async def _update(self, name: str, epoch: int | None, **values: Any) -> None:
         values["updated_at"] = self._clock()
@@ -137,22 +138,22 @@ def update_app(connection: Connection, name: str, values: dict[str, Any], epoch:
     return connection.execute(statement, {"app_name": name, "caller_epoch": epoch, **values}).rowcount > 0
 
 
-def delete_app(connection: Connection, name: str) -> None:
+def delete_app(connection: Connection, name: str, now: datetime) -> None:
     """Delete an app with its leases and ports. Foreign keys cascade to its other rows."""
     increment_traffic_version(connection)
-    for table in (leases, ports):
-        delete_rows(connection, table, app=name)
+    release_app_leases(connection, name, now)
+    delete_rows(connection, ports, app=name)
     delete_rows(connection, apps, name=name)
 
 
-def _discard(connection: Connection, app: App, run_id: str) -> bool:
+def _discard(connection: Connection, app: App, run_id: str, now: datetime) -> bool:
     unused = (
         find_app(connection, app.name) == app
         and select_rows(connection, _ANY_SOURCE, app=app.name).first() is None
         and select_rows(connection, _OTHER_RUNNING_DEPLOYMENT, {"run": run_id}, app=app.name).first() is None
     )
     if unused:
-        delete_app(connection, app.name)
+        delete_app(connection, app.name, now)
     return unused
 
 

@@ -7,11 +7,13 @@ from sqlalchemy import Connection, select
 from iarnet.errors import AlreadyExists
 from iarnet.models.control import AppState, ControlEntry
 from iarnet.models.deployment import Deployment
+from iarnet.models.lease import Lease
 from iarnet.models.plan import Plan
 from iarnet.store import tables
 from iarnet.store.apps import delete_app, find_app
 from iarnet.store.base import Clock
 from iarnet.store.database import Database
+from iarnet.store.ledger import import_lease
 from iarnet.store.statements import delete_rows, insert_if_absent, select_rows, upsert_row
 from iarnet.store.traffic import increment_traffic_version
 from iarnet.store.volumes import record_volumes
@@ -57,7 +59,7 @@ class SqlControlRepository:
         """Delete the application's rows and those of its volumes in one transaction."""
 
         def work(connection: Connection) -> None:
-            delete_app(connection, app)
+            delete_app(connection, app, self._clock())
             delete_rows(connection, tables.volumes, app=app)
 
         await self._database.write(work)
@@ -92,8 +94,8 @@ def _insert_instances(connection: Connection, state: AppState, now: datetime) ->
         where = {"app": app, "provider_id": instance.provider_id, "epoch": spec.epoch}
         values = {"name": spec.name, "spec": spec, "instance": instance, "intended_at": now}
         connection.execute(tables.instances.insert(), where | values)
-        lease = {"component": spec.component, "instance": spec.name, "state": "active", **dict(spec.resources)}
-        upsert_row(connection, tables.leases, {"id": spec.name}, where | lease)
+        lease = {"component": spec.component, "instance": spec.name, "state": "active", "resources": spec.resources}
+        import_lease(connection, Lease.model_validate({"id": spec.name} | where | lease), now)
     for port in state.ports:
         insert_if_absent(connection, tables.ports, {"app": app, **dict(port)})
     record_volumes(connection, state.volumes)

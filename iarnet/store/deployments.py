@@ -68,7 +68,7 @@ class SqlDeploymentRepository:
             _update(connection, deployment_id, progress, **values)
             if deployment.cause == "delete" and status == "succeeded":
                 # Same transaction: a client that sees the result may re-create the app, which must not be deleted.
-                delete_app(connection, deployment.app)
+                delete_app(connection, deployment.app, now)
 
         await self._database.write_serializable(work)
 

@@ -53,7 +53,7 @@ class SqlInstanceRepository:
             if not upsert_row(connection, instances, key, values, where=_SAME_APP):
                 raise _name_conflict_error(spec, select_rows(connection, _HOLDER, **key).scalar() or "another app")
             if lease:
-                activate_lease(connection, lease)
+                activate_lease(connection, lease, self._clock())
 
         await self._database.write(work)
 
@@ -106,7 +106,7 @@ class SqlInstanceRepository:
         def work(connection: Connection) -> None:
             delete_rows(connection, instances, name=name, provider_id=provider_id)
             if lease:
-                release_leases(connection, [lease])
+                release_leases(connection, [lease], self._clock())
 
         await self._database.write(work)
 

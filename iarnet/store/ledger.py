@@ -4,7 +4,7 @@ from collections.abc import Collection, Iterable
 from datetime import datetime
 from typing import Any
 
-from sqlalchemy import Connection, Row, and_, bindparam, delete, exists, func, not_, or_, select, update
+from sqlalchemy import Connection, Row, and_, bindparam, delete, exists, func, not_, or_, select
 
 from iarnet.errors import InsufficientCapacity, InvalidInput, NotFound, SpecMismatch
 from iarnet.models.allocation import is_allocation_name
@@ -19,10 +19,12 @@ from iarnet.store import tables
 from iarnet.store.base import Clock
 from iarnet.store.database import Database
 from iarnet.store.device_grants import assign_devices
+from iarnet.store.lease_rows import read_leases, row_to_lease, select_for_update, write_leases
 from iarnet.store.scheduler import record_placements
 from iarnet.store.statements import delete_rows, select_rows
 
 _INCOMPRESSIBLE_RESOURCES = ("memory_bytes", "storage_bytes", "gpu_millis")
+_ACTIVE = {"state": "active", "expires_at": None}
 
 _lease = tables.leases.c
 _port = tables.ports.c
@@ -39,11 +41,11 @@ _HELD = select(tables.leases).where(_UNEXPIRED, _ID_IN)
 _RESERVED = select(_lease.provider_id, *_SUMS).where(_UNEXPIRED, _COUNTED).group_by(_lease.provider_id)
 _SUM_OF_OTHERS = select(*_SUMS).where(_COUNTED, not_(_ID_IN), _lease.provider_id.in_(bindparam("providers")))
 _STATES = select(tables.provider_states.c.state)
-_ACTIVATE = update(tables.leases).where(_lease.id == bindparam("lease_id")).values(state="active", expires_at=None)
-_EXTEND = update(tables.leases).where(_lease.id == bindparam("lease_id"), _lease.state == "reserved", _UNEXPIRED)
-_DETACH = update(tables.leases).where(_lease.parent.in_(bindparam("ids"))).values(parent=None)
-_RELEASE = delete(tables.leases).where(_ID_IN)
-_EXPIRE = delete(tables.leases).where(_lease.provider_id.in_(bindparam("providers")), not_(_UNEXPIRED))
+_BY_IDS = select_for_update(_ID_IN)
+_BY_APP = select_for_update(_lease.app == bindparam("app"))
+_MEMBERS = select_for_update(_lease.parent.in_(bindparam("ids")))
+_WITH_MEMBERS = select_for_update(or_(_ID_IN, _lease.parent.in_(bindparam("ids"))))
+_EXPIRED = select_for_update(or_(_ID_IN, _lease.provider_id.in_(bindparam("providers"))), not_(_UNEXPIRED))
 
 _PORTS = select(tables.ports).order_by(_port.port, _port.transport)
 
@@ -70,7 +72,8 @@ class SqlResourceLedger:
 
     async def activate(self, lease_id: str) -> None:
         """Clear a lease's expiry time, or raise `NotFound`."""
-        await self._database.write_serializable(lambda connection: activate_lease(connection, lease_id))
+        now = self._clock()
+        await self._database.write_serializable(lambda connection: activate_lease(connection, lease_id, now))
 
     async def set_expiry(self, lease_id: str, expires_at: datetime) -> bool:
         """Update an unexpired reservation."""
@@ -79,13 +82,14 @@ class SqlResourceLedger:
 
     async def release(self, lease_ids: list[str]) -> None:
         """Delete the leases with these IDs."""
-        await self._database.write_serializable(lambda connection: release_leases(connection, lease_ids))
+        now = self._clock()
+        await self._database.write_serializable(lambda connection: release_leases(connection, lease_ids, now))
 
     async def list_leases(self, provider_id: str | None = None, app: str | None = None) -> list[Lease]:
         """Read the unexpired leases, ordered by ID."""
         now = {"now": self._clock()}
         return await self._database.read(
-            lambda c: [_row_to_lease(row) for row in select_rows(c, _LEASES, now, provider_id=provider_id, app=app)]
+            lambda c: [row_to_lease(row) for row in select_rows(c, _LEASES, now, provider_id=provider_id, app=app)]
         )
 
     async def sum_reserved(self) -> dict[str, Resources]:
@@ -130,13 +134,13 @@ def sum_leases(connection: Connection, now: datetime) -> dict[str, Resources]:
     return {row.provider_id: _row_to_resources(row) for row in select_rows(connection, _RESERVED, {"now": now})}
 
 
-def activate_lease(connection: Connection, lease_id: str) -> None:
+def activate_lease(connection: Connection, lease_id: str, now: datetime) -> None:
     """Activate a lease in the caller's transaction, or raise `NotFound`.
 
     An expired lease can be activated as long as its row exists. This is safe because a concurrent reservation on the
     provider first deletes expired rows, so one transaction waits for the other and sees its result.
     """
-    if not connection.execute(_ACTIVATE, {"lease_id": lease_id}).rowcount:
+    if not _update_leases(connection, read_leases(connection, _BY_IDS, ids=[lease_id]), now, **_ACTIVE):
         raise NotFound(
             f"Lease {lease_id} not found. It may have expired and been replaced by another reservation.",
             where=lease_id,
@@ -146,12 +150,24 @@ def activate_lease(connection: Connection, lease_id: str) -> None:
 
 def set_lease_expiry(connection: Connection, lease_id: str, expires_at: datetime, now: datetime) -> bool:
     """Change a reservation's expiry in the caller's transaction. Return False if it has expired or is gone."""
-    return connection.execute(_EXTEND.values(expires_at=expires_at), {"lease_id": lease_id, "now": now}).rowcount > 0
+    stored = read_leases(connection, _BY_IDS, ids=[lease_id])
+    reserved = [lease for lease in stored if lease.state == "reserved" and not lease.has_expired(now)]
+    return _update_leases(connection, reserved, now, expires_at=expires_at)
 
 
-def release_leases(connection: Connection, lease_ids: Collection[str]) -> None:
+def release_leases(connection: Connection, lease_ids: Collection[str], now: datetime) -> None:
     """Delete leases in the caller's transaction."""
-    connection.execute(_RELEASE, {"ids": lease_ids})
+    write_leases(connection, old=read_leases(connection, _BY_IDS, ids=lease_ids), new=(), now=now)
+
+
+def release_app_leases(connection: Connection, app: str, now: datetime) -> None:
+    """Delete all leases of an application in the caller's transaction."""
+    write_leases(connection, old=read_leases(connection, _BY_APP, app=app), new=(), now=now)
+
+
+def import_lease(connection: Connection, lease: Lease, now: datetime) -> None:
+    """Store the lease of an instance that already runs, without checking any limit, in the caller's transaction."""
+    write_leases(connection, old=read_leases(connection, _BY_IDS, ids=[lease.id]), new=[lease], now=now)
 
 
 def reserve_leases(
@@ -166,14 +182,17 @@ def reserve_leases(
     states = connection.execute(_STATES).scalars().all()
     groups = group_by_ledger(states)
     pools = {id: set(groups.get(id, [id])) for id in provider_ids}
-    connection.execute(_EXPIRE, {"providers": sorted(set().union(*pools.values())), "now": now})
-    held = {row.id: _row_to_lease(row) for row in connection.execute(_HELD, {"ids": requested, "now": now})}
+    expired = read_leases(
+        connection, _EXPIRED, ids=requested, providers=sorted(set().union(*pools.values())), now=now
+    )
+    write_leases(connection, old=expired, new=(), now=now)
+    held = {lease.id: lease for lease in read_leases(connection, _BY_IDS, ids=requested)}
     _require_same_app(requested, held)
     placed = {lease.provider_id for id, lease in requested.items() if id not in held and not is_borrowed(lease.app)}
     record_placements(connection, placed, now)
     # Members that have outlived an allocation hold other devices than it gets now.
     if returning := [id for id, x in requested.items() if id not in held and is_allocation_name(x.instance)]:
-        connection.execute(_DETACH, {"ids": returning})
+        _update_leases(connection, read_leases(connection, _MEMBERS, ids=returning), now, parent=None)
     requested = {
         id: x.model_copy(update={"parent": held[id].parent}) if id in held else x for id, x in requested.items()
     }
@@ -188,21 +207,29 @@ def reserve_leases(
         _require_capacity(provider_id, others, old=old, new=new, limit=limits[provider_id], enforced=enforced)
     assigned = assign_devices(connection, requested, held=held, states=states, now=now)
     written = [_preserve_active_state(lease, held.get(lease.id)) for lease in assigned.values()]
-    release_leases(connection, requested)
-    connection.execute(tables.leases.insert(), [_lease_to_row(lease) for lease in written])
+    write_leases(connection, old=held.values(), new=written, now=now)
     return written
 
 
-def mark_leases(connection: Connection, lease_ids: Collection[str], preemption: Preemption) -> None:
+def mark_leases(connection: Connection, lease_ids: Collection[str], preemption: Preemption, now: datetime) -> None:
     """Mark leases and their members as preempted in the caller's transaction, unless they have exited."""
-    chosen = or_(_lease.id.in_(lease_ids), _lease.parent.in_(lease_ids))
-    statement = update(tables.leases).where(chosen, _lease.preemption.is_(None), _lease.memory_bytes > 0)
-    connection.execute(statement.values(preemption=preemption))
+    stored = (x for x in read_leases(connection, _WITH_MEMBERS, ids=lease_ids) if not x.has_expired(now))
+    running = [lease for lease in stored if not lease.preemption and lease.resources.memory_bytes]
+    _update_leases(connection, running, now, preemption=preemption)
 
 
-def replace_lease_devices(connection: Connection, lease_id: str, devices: tuple[DeviceGrant, ...]) -> None:
+def replace_lease_devices(
+    connection: Connection, lease_id: str, devices: tuple[DeviceGrant, ...], now: datetime
+) -> None:
     """Record, in the caller's transaction, that a peer has granted other devices than it had reserved."""
-    connection.execute(update(tables.leases).where(_lease.id == lease_id).values(devices=devices or None))
+    stored = [lease for lease in read_leases(connection, _BY_IDS, ids=[lease_id]) if not lease.has_expired(now)]
+    _update_leases(connection, stored, now, devices=devices)
+
+
+def _update_leases(connection: Connection, leases: list[Lease], now: datetime, **fields: Any) -> bool:
+    """Set fields of stored leases, and return whether there were any leases."""
+    write_leases(connection, old=leases, new=[lease.model_copy(update=fields) for lease in leases], now=now)
+    return bool(leases)
 
 
 def _require_room_in_parent(connection: Connection, member: Lease, held: Lease | None, now: datetime) -> None:
@@ -210,12 +237,12 @@ def _require_room_in_parent(connection: Connection, member: Lease, held: Lease |
     if held and member.resources.minus(held.resources) == Resources():
         return
     row = connection.execute(_HELD, {"ids": [member.parent], "now": now}).first()
-    parent = _row_to_lease(row) if row else None
+    parent = row_to_lease(row) if row else None
     if not (parent and is_allocation_name(parent.instance) and parent.provider_id == member.provider_id):
         message, hint = f"{member.provider_id} no longer holds the allocation.", "Request a new allocation."
         raise InsufficientCapacity(message, where="allocation", component=member.component, hint=hint)
     rows = select_rows(connection, _LEASES, {"now": now}, parent=parent.id)
-    others = _sum(_row_to_lease(row) for row in rows if row.id != member.id)
+    others = _sum(row_to_lease(row) for row in rows if row.id != member.id)
     _require_capacity(
         "Its allocation", others, old=[], new=[member], limit=parent.resources, enforced=Resources.model_fields
     )
@@ -300,19 +327,4 @@ def _preserve_active_state(lease: Lease, held: Lease | None) -> Lease:
     lease = lease.model_copy(update={"granted_at": held.granted_at, "preemption": held.preemption})
     if held.state == "reserved":
         return lease
-    return lease.model_copy(update={"state": "active", "expires_at": None})
-
-
-def _row_to_lease(row: Row[Any]) -> Lease:
-    values = {key: value for key, value in row._mapping.items() if value is not None}
-    resources = Resources(**{key: values.pop(key) for key in Resources.model_fields})
-    return Lease(**values, resources=resources)
-
-
-def _lease_to_row(lease: Lease) -> dict[str, Any]:
-    documents = {
-        "device_needs": lease.device_needs or None,
-        "devices": lease.devices or None,
-        "preemption": lease.preemption,
-    }
-    return lease.model_dump(exclude={"resources", *documents}) | lease.resources.model_dump() | documents
+    return lease.model_copy(update=_ACTIVE)

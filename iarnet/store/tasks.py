@@ -112,13 +112,14 @@ class SqlTaskRepository:
 
     async def preempt(self, victims: Sequence[Lease], preemption: Preemption) -> None:
         """Mark the victims whose attempt or lease still exists."""
+        now = self._clock()
 
         def work(connection: Connection) -> None:
             for lease in (each for each in victims if is_task_app(each.app)):
                 task = _find(connection, lease.component)
                 if task and task.active_attempt and task.active_attempt.instance == lease.instance:
                     _save(connection, mark_preempted(task, preemption), notify=False)
-            mark_leases(connection, [each.id for each in victims if not is_task_app(each.app)], preemption)
+            mark_leases(connection, [each.id for each in victims if not is_task_app(each.app)], preemption, now)
             _note_victims(connection, preemption.task_id, victims)
 
         await self._database.write_serializable(work)
@@ -241,10 +242,10 @@ def _apply_change(connection: Connection, before: Task, after: Task, now: dateti
     # The workflow learns of the end of an attempt from the activity that ran it.
     _save(connection, after, notify=has_finished and not before.active_attempt)
     if before.active_attempt and not after.active_attempt:
-        release_leases(connection, [before.active_attempt.instance])
+        release_leases(connection, [before.active_attempt.instance], now)
         delete_withdrawn_decision(connection, before, after)
     elif (old := before.active_attempt) and (new := after.active_attempt) and old.devices != new.devices:
-        replace_lease_devices(connection, new.instance, new.devices)
+        replace_lease_devices(connection, new.instance, new.devices, now)
     _follow_expiry(connection, before, after, now)
     if has_finished:
         _resolve_dependents(connection, after, now)
