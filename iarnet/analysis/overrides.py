@@ -14,6 +14,7 @@ from iarnet.analysis.component_names import did_you_mean
 from iarnet.analysis.declarations.iarnet_yaml import PLACEMENT_KEYS
 from iarnet.analysis.declarations.quantities import (
     command_to_argv,
+    parse_bandwidth_bps,
     parse_cpu_millis,
     parse_duration_s,
     parse_entrypoint,
@@ -269,6 +270,11 @@ def _resource_setter(amount: str, parse: Callable[[str, str], int]) -> Callable[
     return override
 
 
+def _override_bandwidth(component: Component, value: str) -> dict[str, Any]:
+    limit = parse_bandwidth_bps(value, "bandwidth")
+    return {"container": component.container.model_copy(update={"bandwidth_bps": limit})}
+
+
 def _duration_setter(field: str) -> Callable[[Component, str], dict[str, Any]]:
     def override(component: Component, value: str) -> dict[str, Any]:
         options = component.container.model_dump() | {f"{field}_s": parse_duration_s(value, field)}
@@ -359,6 +365,7 @@ _FIELD_SETTERS: dict[str, Callable[[Component, str], dict[str, Any]]] = {
     "memory": _resource_setter("memory_bytes", parse_memory_bytes),
     "storage": _resource_setter("storage_bytes", parse_memory_bytes),
     "gpu": _resource_setter("gpu_millis", parse_cpu_millis),
+    "bandwidth": _override_bandwidth,
     "drain_timeout": _duration_setter("drain_timeout"),
     "stop_grace_period": _duration_setter("stop_grace_period"),
     "user": lambda _, value: {"user": value or None},

@@ -10,7 +10,7 @@ import yaml
 from iarnet.models.analysis import Analysis
 from iarnet.models.app import AppOverrides
 from iarnet.models.component import Component, EnvVar, HealthCheck
-from iarnet.models.quantity import format_milli_units
+from iarnet.models.quantity import format_bandwidth, format_milli_units
 from iarnet.models.resources import MIB
 from iarnet.models.variables import SECRET_REFERENCE, format_variable_key
 
@@ -50,6 +50,7 @@ def _export_component(component: Component, analysis: Analysis, overrides: AppOv
                 "memory": _format_size(resources.memory_bytes),
                 "storage": _format_size(resources.storage_bytes),
                 "gpu": resources.gpu_millis / 1000 or None,
+                "bandwidth": format_bandwidth(container.bandwidth_bps) if container.bandwidth_bps else None,
             }
         ),
         "volumes": {v.name: v.path for v in component.volumes if not (v.owner_component or v.seed or v.read_only)},
@@ -159,7 +160,8 @@ def _export_health(health: HealthCheck) -> str | dict[str, Any]:
 
 
 def _list_omissions(component: Component) -> Iterator[str]:
-    options = component.container.model_dump(exclude={*_SHUTDOWN_FIELDS, "code_volumes"}, exclude_defaults=True)
+    expressible = {*_SHUTDOWN_FIELDS, "code_volumes", "bandwidth_bps"}
+    options = component.container.model_dump(exclude=expressible, exclude_defaults=True)
     ports = component.ports
     omitted = {
         "entrypoint": component.entrypoint is not None,

@@ -5,7 +5,7 @@ from typing import Any
 
 from iarnet.cli.session import CliSession
 from iarnet.errors import InvalidInput
-from iarnet.models.quantity import parse_duration, parse_milli_units, parse_size
+from iarnet.models.quantity import parse_bandwidth, parse_duration, parse_milli_units, parse_size
 
 SpecFields = dict[str, Any]
 """Fields of a `TaskSpec` as JSON values. A field that is absent keeps its default."""
@@ -23,6 +23,7 @@ QUANTITIES: dict[str, tuple[tuple[str, ...], Callable[[str], float]]] = {
     "memory": (("resources", "memory_bytes"), _parse_size_with_unit),
     "storage": (("resources", "storage_bytes"), _parse_size_with_unit),
     "gpu": (("resources", "gpu_millis"), parse_milli_units),
+    "bandwidth": (("resources", "bandwidth_bps"), parse_bandwidth),
     "gpu_memory": (("devices", "gpu_memory_bytes"), _parse_size_with_unit),
     "timeout": (("timeout_s",), parse_duration),
     "stop_grace_period": (("stop_grace_period_s",), parse_duration),

@@ -29,6 +29,9 @@ class WorkloadOptions:
         _Text, typer.Option("--memory", "-m", metavar="SIZE", help="Memory limit. Defaults to 256Mi.")
     ] = None
     storage: Annotated[_Text, typer.Option(metavar="SIZE", help="Disk limit. Defaults to none.")] = None
+    bandwidth: Annotated[
+        _Text, typer.Option(metavar="RATE", help="Network limit in each direction, such as 10Mbit. Defaults to none.")
+    ] = None
     gpu: Annotated[
         _Text, typer.Option("--gpus", "--gpu", metavar="N", help="Number of GPUs, or a share of one such as 0.5.")
     ] = None
@@ -115,6 +118,7 @@ class WorkloadOptions:
             {"secrets": parse_assignments(self.secrets or (), "--secret")},
             parse_quantity_options(cpu=self.cpu, memory=self.memory, storage=self.storage, gpu=self.gpu),
             parse_quantity_options(stop_grace_period=self.stop_grace_period, gpu_memory=self.gpu_memory),
+            parse_quantity_options(bandwidth=self.bandwidth),
             {"devices": devices if any(devices.values()) else None},
         )
 

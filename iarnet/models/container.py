@@ -6,6 +6,7 @@ from typing import Annotated, Literal
 from pydantic import AfterValidator, Field, StringConstraints
 
 from iarnet.models.base import Value
+from iarnet.models.quantity import format_bandwidth
 
 RESERVED_LABEL_PREFIXES = ("iarnet.", "com.docker.")
 """Label prefixes that IARNet and Docker use to find their own resources."""
@@ -36,6 +37,21 @@ DEFAULT_PIDS_LIMIT = 512
 MAX_PIDS_LIMIT = 4096
 MAX_FILE_BYTES = 64 * 1024
 """Maximum size of one file. Its content is included in every plan and record of a deployment."""
+MIN_BANDWIDTH_BPS = 100_000
+MAX_BANDWIDTH_BPS = 25_000_000_000
+"""Below the minimum, health checks time out. The maximum fits the 32-bit byte rate of a Linux token bucket filter."""
+
+
+def require_valid_bandwidth(bits_per_s: int) -> int:
+    """Return a bandwidth limit unchanged. Raises `ValueError` unless it is 0 or within the supported range."""
+    if bits_per_s and not MIN_BANDWIDTH_BPS <= bits_per_s <= MAX_BANDWIDTH_BPS:
+        lowest, highest = format_bandwidth(MIN_BANDWIDTH_BPS), format_bandwidth(MAX_BANDWIDTH_BPS)
+        raise ValueError(f"must be between {lowest} and {highest}, or 0 for no limit")
+    return bits_per_s
+
+
+BandwidthLimit = Annotated[int, Field(ge=0, le=MAX_BANDWIDTH_BPS), AfterValidator(require_valid_bandwidth)]
+"""Bits per second in each direction. Zero means no limit."""
 
 
 def is_ipv4_address(host: str) -> bool:
@@ -80,6 +96,7 @@ class ContainerOptions(Value):
     in-memory directories to their mount options. An `oom_score` above 0 makes the kernel kill the container earlier
     when memory runs out. `runtime` names a runtime configured in the engine. `code_volumes` lists the `VOLUME`
     paths that the build fills with code; each image gets new volumes there, or the old code would keep running.
+    `bandwidth_bps` limits the bits per second that each instance sends, and separately those that it receives.
 
     Before an instance stops, its in-flight requests get `drain_timeout_s` to finish; None selects the default. It
     then gets the stop signal, and SIGKILL after `stop_grace_period_s`.
@@ -103,6 +120,7 @@ class ContainerOptions(Value):
     code_volumes: tuple[str, ...] = ()
     shm_bytes: int = Field(default=0, ge=0)
     pids: int = Field(default=DEFAULT_PIDS_LIMIT, ge=1, le=MAX_PIDS_LIMIT)
+    bandwidth_bps: BandwidthLimit = 0
     ulimits: dict[str, Ulimit] = {}
     sysctls: dict[SysctlName, str] = {}
     groups: tuple[str, ...] = ()

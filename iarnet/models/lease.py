@@ -23,6 +23,9 @@ class Lease(Value):
     A lease with a `parent`, the ID of an allocation's lease, takes its resources and devices from that one. It counts
     against the provider only once the parent has ended.
 
+    `bandwidth_bps` is the instance's bandwidth limit in bits per second, or 0 if it has none. It is not a capacity of
+    the provider or of an allocation; only quotas sum it.
+
     The last five fields matter only for the tasks of borrowers. `priority` is as requested, before the owner's limit.
     `granted_at` is when the lease was first written, and `preemption` is set once its instance has to stop.
     With `is_claim`, the owner's queue does not expect the lease to end.
@@ -34,6 +37,7 @@ class Lease(Value):
     component: str
     instance: str
     resources: Resources
+    bandwidth_bps: int = 0
     device_needs: DeviceNeeds = DeviceNeeds()
     devices: tuple[DeviceGrant, ...] = ()
     state: Literal["reserved", "active"]

@@ -8,6 +8,7 @@ from pydantic import BeforeValidator
 _SIZE = re.compile(r"(\d+(?:\.\d+)?)\s*([kmgtp]?)(i?)b?", re.IGNORECASE | re.ASCII)
 _NUMBER = re.compile(r"(\d+(?:\.\d+)?)(m?)", re.ASCII)
 _DURATION = re.compile(r"(\d{1,15}(?:\.\d+)?)(ms|s|m|h|d)?", re.ASCII)
+_BANDWIDTH = re.compile(r"(\d{1,15}(?:\.\d{1,9})?)\s*(?:([kKMGT]?)bit(?:/s)?)?", re.ASCII)
 _UNITS_S = {"ms": 0.001, "s": 1.0, "m": 60.0, "h": 3600.0, "d": 86400.0, None: 1.0}
 _MAX_INT64 = 2**63 - 1
 
@@ -58,6 +59,25 @@ def parse_duration(value: object) -> float:
     if not (match := _DURATION.fullmatch(value) if isinstance(value, str) else None):
         raise ValueError("must be a number of seconds, or a duration such as 500ms, 30s or 2m")
     return float(match[1]) * _UNITS_S[match[2]]
+
+
+def parse_bandwidth(value: object) -> int:
+    """Parse a rate such as `10Mbit` into bits per second. `k`, `M`, `G` and `T` are powers of 1000.
+
+    Raises:
+        ValueError: The value is malformed or too large.
+    """
+    match = _BANDWIDTH.fullmatch(str(value).strip())
+    if isinstance(value, bool) or not match:
+        raise ValueError("must be a rate in bits per second, such as 500kbit, 10Mbit or 1Gbit")
+    power = " kmgt".index(match[2].lower()) if match[2] else 0
+    return _scale(float(match[1]) if "." in match[1] else int(match[1]), 1000**power)
+
+
+def format_bandwidth(bits_per_s: int) -> str:
+    """Format bits per second exactly, in the largest unit that divides them: "10Mbit", "1500kbit"."""
+    power = max(p for p in range(5) if bits_per_s % 1000**p == 0) if bits_per_s else 0
+    return f"{bits_per_s // 1000**power}{' kMGT'[power].strip()}bit"
 
 
 def format_size(size: int) -> str:

@@ -9,7 +9,7 @@ from iarnet.models.allocation import AllocationTerms, build_allocation_name
 from iarnet.models.base import STRICT_NUMBER, ComponentName, StrictBoolean, Timestamp, Value, WorkflowRequest
 from iarnet.models.claim_state import ClaimState
 from iarnet.models.component import EnvName, PlacementConstraints
-from iarnet.models.container import DEFAULT_STOP_GRACE_PERIOD_S, ContainerPath
+from iarnet.models.container import DEFAULT_STOP_GRACE_PERIOD_S, BandwidthLimit, ContainerPath
 from iarnet.models.devices import DeviceGrant, DeviceNeeds, is_grantable_amount
 from iarnet.models.instance import PortBinding
 from iarnet.models.preemption import Preemption, Priority
@@ -44,12 +44,16 @@ _Amount = Annotated[int, Field(ge=0, le=2**53), STRICT_NUMBER]
 
 
 class TaskResources(Value):
-    """A task's reservation and limits, in the units of `Resources`. Zero storage means no disk limit."""
+    """A task's reservation and limits, in the units of `Resources`, and its bandwidth in bits per second.
+
+    Zero storage or bandwidth means no limit.
+    """
 
     cpu_millis: Annotated[int, Field(ge=10, le=2**53), STRICT_NUMBER] = 1000
     memory_bytes: Annotated[int, Field(ge=8 * MIB, le=2**53), STRICT_NUMBER] = 256 * MIB
     storage_bytes: _Amount = 0
     gpu_millis: _Amount = 0
+    bandwidth_bps: Annotated[BandwidthLimit, STRICT_NUMBER] = 0
 
     @field_validator("gpu_millis")
     @classmethod
@@ -59,8 +63,8 @@ class TaskResources(Value):
         return millis
 
     def to_resources(self) -> Resources:
-        """Return the amounts for placement and the ledger."""
-        return Resources(**dict(self))
+        """Return the amounts that count against a provider's capacity. Bandwidth is not one of them."""
+        return Resources(**{name: getattr(self, name) for name in Resources.model_fields})
 
 
 class TaskSpec(Value):
@@ -130,6 +134,8 @@ class TaskSpec(Value):
                 raise ValueError(f"{name} does not apply to a task of type {self.type}")
         if self.type != "container" and (self.resources.gpu_millis or self.devices):
             raise ValueError(f"a task of type {self.type} cannot use GPUs or other devices; run it as a container")
+        if self.type != "container" and self.resources.bandwidth_bps:
+            raise ValueError(f"the bandwidth of a task of type {self.type} cannot be limited; run it as a container")
         if (self.devices.gpu_models or self.devices.gpu_memory_bytes) and not self.resources.gpu_millis:
             raise ValueError("a GPU model or GPU memory is required, but no GPU is requested")
         if self.type == "vm" and not self.command and (self.env or self.secrets):

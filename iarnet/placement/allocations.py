@@ -38,7 +38,7 @@ def require_member_fit(
     hint = f"Change the {subject}, or request another allocation."
     shortages = [
         f"{kind.partition('_')[0]} {_format(kind, needed)} requested, {_format(kind, total)} allocated"
-        for kind, needed in spec.resources
+        for kind, needed in spec.resources.to_resources()
         if needed > (total := getattr(held.resources, kind))
     ] + [
         f"{kind} {needed} requested, {held.devices.counts.get(kind, 0)} allocated"

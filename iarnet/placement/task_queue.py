@@ -61,6 +61,7 @@ def build_task_demand(spec: TaskSpec, array: str = "", claim: ClaimState | None 
         devices=spec.devices,
         workload=spec.type,
         needs_disk_limit=spec.resources.storage_bytes > 0,
+        container_options=("bandwidth_bps",) if spec.resources.bandwidth_bps else (),
         needs_publish=bool(spec.ports),
         needs_port_forwarding=bool(claim and claim.options.ports),
         needs_task_files=spec.uses_files,

@@ -63,6 +63,7 @@ def deployment_leases(operations: Iterable[Operation], epoch: int) -> list[Lease
             component=op.component,
             instance=op.spec.name,
             resources=op.spec.resources,
+            bandwidth_bps=op.spec.container.bandwidth_bps,
             state="reserved",
             epoch=epoch,
         )
@@ -102,6 +103,7 @@ def selection_leases(
             component=component.name,
             instance=name,
             resources=component.resources * count,
+            bandwidth_bps=component.container.bandwidth_bps * count,
             state="reserved",
             expires_at=until,
         )

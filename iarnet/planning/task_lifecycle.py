@@ -195,6 +195,7 @@ def build_task_lease(task: Task) -> Lease:
         component=task.id,
         instance=attempt.instance,
         resources=task.spec.resources.to_resources(),
+        bandwidth_bps=task.spec.resources.bandwidth_bps,
         state="reserved" if task.terms else "active",
         expires_at=task.terms.expires_at if task.terms else None,
         parent=build_allocation_name(task.spec.allocation) if task.spec.allocation else None,
@@ -245,7 +246,9 @@ def build_task_instance(task: Task, owner: str, network_size: int) -> InstanceSp
         priority=spec.priority,
         preemptible=spec.preemptible,
         is_claim=task.kind == "claim",
-        container=ContainerOptions(stop_grace_period_s=spec.stop_grace_period_s),
+        container=ContainerOptions(
+            stop_grace_period_s=spec.stop_grace_period_s, bandwidth_bps=spec.resources.bandwidth_bps
+        ),
     )
 
 

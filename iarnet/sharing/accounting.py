@@ -70,7 +70,7 @@ class PeerAccounting:
             epoch=spec.epoch,
             priority=spec.priority,
             preemptible=spec.preemptible,
-        ).model_copy(update={"is_claim": spec.is_claim})
+        ).model_copy(update={"is_claim": spec.is_claim, "bandwidth_bps": spec.container.bandwidth_bps})
         if spec.allocation:
             entry = entry.model_copy(update={"parent": _entry_id(lease, spec.allocation)})
         return await self._reserve_entry(lease, entry, exists=exists)

@@ -276,6 +276,7 @@ leases = Table(
     Column("granted_at", UtcDateTime),
     Column("preemption", JsonDocument(Preemption)),
     Column("is_claim", Boolean),
+    Column("bandwidth_bps", BigInteger, nullable=False, server_default="0"),
 )
 
 peer_leases = Table(

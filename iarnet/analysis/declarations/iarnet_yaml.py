@@ -11,6 +11,7 @@ from iarnet.analysis.component_names import did_you_mean, to_component_name
 from iarnet.analysis.declarations.compose import service_fields as compose
 from iarnet.analysis.declarations.quantities import (
     command_to_argv,
+    parse_bandwidth_bps,
     parse_cpu_millis,
     parse_duration_s,
     parse_memory_bytes,
@@ -83,6 +84,7 @@ def _component(name: str, node: YamlNode) -> DeclaredComponent:
         declared.facts["env"] = env
     _add_publish(declared, spec)
     _add_shutdown_times(declared, spec)
+    _add_bandwidth(declared, spec)
     return declared
 
 
@@ -135,6 +137,16 @@ def _add_shutdown_times(declared: DeclaredComponent, spec: dict[str, YamlNode]) 
         options[f"{key}_s"] = parse_duration_s(node.text(key), node.where)
         declared.facts["container"] = _validate(ContainerOptions, options, node)
         declared.evidence.append(FieldEvidence(key, node.text(key), node.path, node.line))
+
+
+def _add_bandwidth(declared: DeclaredComponent, spec: dict[str, YamlNode]) -> None:
+    node = spec["resources"].mapping("resources").get("bandwidth") if "resources" in spec else None
+    if node is None:
+        return
+    options: ContainerOptions = declared.facts.get("container", ContainerOptions())
+    limit = parse_bandwidth_bps(node.text("bandwidth"), node.where)
+    declared.facts["container"] = options.model_copy(update={"bandwidth_bps": limit})
+    declared.evidence.append(FieldEvidence("bandwidth", node.text("bandwidth"), node.path, node.line))
 
 
 def _add_edges(declaration: DeclarationResult, name: str, node: YamlNode, components: dict[str, YamlNode]) -> None:
@@ -355,7 +367,8 @@ def _duration(node: YamlNode) -> float:
 
 
 def _resources(node: YamlNode) -> Resources:
-    spec = _strict_mapping(node, ("cpu", "memory", "storage", "gpu"), "resources")
+    spec = _strict_mapping(node, ("cpu", "memory", "storage", "gpu", "bandwidth"), "resources")
+    spec = {key: value for key, value in spec.items() if key != "bandwidth"}  # see `_add_bandwidth`
     read = {"cpu": ("cpu_millis", parse_cpu_millis), "gpu": ("gpu_millis", parse_cpu_millis)}
     read |= {"memory": ("memory_bytes", parse_memory_bytes), "storage": ("storage_bytes", parse_memory_bytes)}
     return Resources(**{read[key][0]: read[key][1](value.text(key), value.where) for key, value in spec.items()})

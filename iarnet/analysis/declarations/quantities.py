@@ -8,6 +8,8 @@ import shlex
 
 from iarnet.errors import InvalidComponent
 from iarnet.models.component import HealthCheck
+from iarnet.models.container import require_valid_bandwidth
+from iarnet.models.quantity import parse_bandwidth
 
 _BYTES = re.compile(r"([0-9]{1,15}(?:\.[0-9]{1,6})?)\s*([kmgt]?)(i?)(b?)", re.IGNORECASE)
 _CPU = re.compile(r"([0-9]{1,6}(?:\.[0-9]{1,9})?)(m?)")
@@ -35,6 +37,16 @@ def parse_cpu_millis(text: str, where: str) -> int:
             f"{text[:60]!r} is not a valid number of cores.", where=where, hint="Use a value such as 0.5 or 500m."
         )
     return int(float(found[1]) * (1 if found[2] else 1000))
+
+
+def parse_bandwidth_bps(text: str, where: str) -> int:
+    """Parse a bandwidth limit such as `10Mbit` into bits per second. `0` means no limit."""
+    try:
+        return require_valid_bandwidth(parse_bandwidth(text))
+    except ValueError as error:
+        raise InvalidComponent(
+            f"The bandwidth {text[:60]!r} {error}.", where=where, hint="Use a value such as 10Mbit."
+        ) from None
 
 
 def parse_duration_s(text: str, where: str) -> float:

@@ -25,7 +25,7 @@ from iarnet.cli.task_run import (
 )
 from iarnet.cli.task_transfer import save_outputs
 from iarnet.errors import InvalidInput
-from iarnet.models.quantity import format_milli_units, format_size, format_uptime
+from iarnet.models.quantity import format_bandwidth, format_milli_units, format_size, format_uptime
 from iarnet.models.resources import Resources
 from iarnet.models.task import MAX_LOG_PAGE_LINES, Task, TaskAttempt, TaskSpec
 
@@ -256,7 +256,8 @@ def _format_name(task: Task) -> str:
 
 def format_limits(spec: TaskSpec) -> str:
     """Return the resources of a spec, as in `cpu 1, memory 256Mi`."""
-    return format_resources(spec.resources.to_resources())
+    amounts, bandwidth = format_resources(spec.resources.to_resources()), spec.resources.bandwidth_bps
+    return f"{amounts}, bandwidth {format_bandwidth(bandwidth)}" if bandwidth else amounts
 
 
 def format_resources(resources: Resources) -> str:
