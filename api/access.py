@@ -3,8 +3,9 @@
 import hmac
 from collections.abc import Awaitable, Callable
 
-from iarnet.errors import Forbidden
+from iarnet.errors import Forbidden, NotFound
 from iarnet.models.access import LOCAL_ADMINISTRATOR, Action, Principal, Resource
+from iarnet.models.project import project_not_found_error
 
 Authenticator = Callable[[str], Awaitable[Principal | None]]
 """Returns the principal that a bearer token identifies, or None if the token is invalid."""
@@ -25,11 +26,20 @@ def authorize(principal: Principal, action: Action, resource: Resource) -> None:
     Raises:
         Forbidden: The principal lacks the permission.
     """
-    if action in principal.actions:
+    if principal.is_allowed(action, resource.project):
         return
     where = f"{resource.kind} {resource.name[:200]!r}" if resource.name else resource.kind
-    hint = "Use a token that has this permission, such as the file `token` in the data directory."
-    raise Forbidden(f"{principal.name} lacks the permission {action} on {where}.", where=where, hint=hint)
+    place = f" in the project {resource.project}" if resource.project and resource.kind != "project" else ""
+    hint = "Ask an administrator for a role that has this permission; `iarnet roles ls` lists the roles."
+    raise Forbidden(f"{principal.name} lacks the permission {action} on {where}{place}.", where=where, hint=hint)
+
+
+def create_not_found_error(resource: Resource) -> NotFound:
+    """Return the error for a resource that is missing or in a foreign project. It depends on the name alone."""
+    if resource.kind == "project":
+        return project_not_found_error(resource.name)
+    name, hint = resource.name[:200], "Check the name. `iarnet whoami` shows the projects that you have access to."
+    return NotFound(f"{resource.kind.capitalize()} {name!r} not found.", where=name, hint=hint)
 
 
 def create_undeclared_error(operation: str) -> Forbidden:

@@ -1,19 +1,35 @@
 """Permission declarations of HTTP and WebSocket routes.
 
 Every route lists `require(action, resource)` or `PUBLIC` in its `dependencies`. A route with neither is denied.
+
+A project-scoped action is checked in the project of the resource that the path names. A route whose path names none
+takes `ProjectDep` to act in one project, or `VisibleProjectsDep` to filter a list. Without either, it needs the
+action in all projects.
 """
 
 from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Annotated
 
-from fastapi import Depends, params
+from fastapi import Depends, Header, Query, params
+from fastapi.dependencies.models import Dependant
 from fastapi.routing import APIRoute, APIWebSocketRoute
 from starlette.requests import HTTPConnection
 from starlette.routing import BaseRoute
+from starlette.types import Scope
 
-from api.access import authorize, create_undeclared_error
-from iarnet.models.access import Action, Principal, Resource, ResourceKind
+from api.access import authorize, create_not_found_error, create_undeclared_error
+from iarnet.errors import InvalidInput
+from iarnet.models.access import OWNED_KINDS, PROJECT_ACTIONS, Action, Principal, Resource, ResourceKind
+from iarnet.models.project import (
+    DEFAULT_PROJECT,
+    PROJECT_NAME_PATTERN,
+    ProjectFilter,
+    is_visible,
+    project_not_found_error,
+)
+from iarnet.models.task import WORKFLOW_ID_PREFIXES
+from iarnet.store.base import Store
 
 # The path parameter that names a resource of each kind. Without it, a route acts on all resources of the kind.
 _PATH_PARAMETERS: dict[ResourceKind, str] = {
@@ -24,6 +40,7 @@ _PATH_PARAMETERS: dict[ResourceKind, str] = {
     "group": "group",
     "lease": "lease_id",
     "peer": "peer",
+    "project": "project",
     "provider": "provider_id",
     "registry": "registry",
     "route": "route_id",
@@ -31,6 +48,9 @@ _PATH_PARAMETERS: dict[ResourceKind, str] = {
     "secret": "name",
     "task": "task_id",
 }
+_APP_WORKFLOW_ID_PREFIXES = ("adopt", "analyze", "change", "import", "plan", "select", "watch")
+_CHECKS_KEY = "iarnet.checks"
+_SELECTION_HELP = "The project to act in or to list. The header `X-IARNet-Project` has the same effect."
 
 
 async def get_principal(connection: HTTPConnection) -> Principal:
@@ -42,6 +62,56 @@ async def get_principal(connection: HTTPConnection) -> Principal:
 PrincipalDep = Annotated[Principal, Depends(get_principal)]
 
 
+async def get_selected_project(
+    in_query: Annotated[
+        str | None, Query(alias="project", pattern=PROJECT_NAME_PATTERN, description=_SELECTION_HELP)
+    ] = None,
+    x_iarnet_project: Annotated[str | None, Header(pattern=PROJECT_NAME_PATTERN, include_in_schema=False)] = None,
+) -> str | None:
+    """Return the project that the request selects, if any. It has not been checked."""
+    return in_query or x_iarnet_project
+
+
+SelectedProjectDep = Annotated[str | None, Depends(get_selected_project)]
+
+
+async def get_project(connection: HTTPConnection, principal: PrincipalDep, selected: SelectedProjectDep) -> str:
+    """Return the project that a request acts in, after authorizing all of the route's actions there.
+
+    That is the project of the resource in the path, the selected one, the caller's only one, or `default`.
+    """
+    if owner := _find_owner(connection):
+        for each in _list_project_requirements(connection):
+            authorize(principal, each.action, Resource(kind=each.kind, project=owner))
+        return owner
+    project = selected or (next(iter(principal.projects)) if len(principal.projects) == 1 else DEFAULT_PROJECT)
+    if not (selected or principal.can_see(project)):
+        hint = "Pass `--project NAME`, or the query parameter `project`. List projects with `iarnet projects ls`."
+        raise InvalidInput(
+            f"{principal.name} has several projects, and none is selected.", where="project", hint=hint
+        )
+    await _enter_project(connection, principal, project)
+    return project
+
+
+async def get_visible_projects(
+    connection: HTTPConnection, principal: PrincipalDep, selected: SelectedProjectDep
+) -> ProjectFilter:
+    """Return the projects in which the caller has all of the route's actions, or only the selected one.
+
+    On a route without a project-scoped action, these are the projects that the caller may read.
+    """
+    if selected:
+        await _enter_project(connection, principal, selected)
+    actions = [each.action for each in _list_project_requirements(connection)] or ["project.read"]
+    visible = principal.list_projects(*actions)
+    return frozenset({selected} if is_visible(selected, visible) else ()) if selected else visible
+
+
+ProjectDep = Annotated[str, Depends(get_project)]
+VisibleProjectsDep = Annotated[ProjectFilter, Depends(get_visible_projects)]
+
+
 @dataclass(frozen=True)
 class Requirement:
     """A dependency that authorizes the request before the route runs."""
@@ -50,9 +120,43 @@ class Requirement:
     kind: ResourceKind
 
     async def __call__(self, connection: HTTPConnection, principal: PrincipalDep) -> None:
-        """Authorize the request. Raises `Forbidden`."""
+        """Authorize the request. Raises `Forbidden`, or `NotFound` for a resource in a foreign project."""
         name = connection.path_params.get(_PATH_PARAMETERS.get(self.kind, ""), "")
-        authorize(principal, self.action, Resource(kind=self.kind, name=name))
+        resource = Resource(kind=self.kind, name=name)
+        if name and (self.kind in OWNED_KINDS or self.kind == "run"):
+            await authorize_resource(connection, self.action, resource)
+            return
+        _record_check(connection, self.action, resource)
+        # Without one of these dependencies, the route would show or change the resources of every project.
+        if not (principal.list_projects(self.action) and _narrows_by_project(connection.scope["route"].dependant)):
+            authorize(principal, self.action, resource)
+
+
+async def authorize_resource(connection: HTTPConnection, action: Action, resource: Resource) -> Resource:
+    """Authorize an action in the project of a named resource, and return the resource with that project.
+
+    `require` calls this for the path; a route calls it for a resource that its query or body names.
+
+    Raises:
+        Forbidden: The caller has the action in no project, or is a member of this one and lacks it there.
+        NotFound: The resource is missing or in a foreign project; both get the same error. For a caller who has the
+            action in all projects, a missing resource is left to the route, and has no project.
+    """
+    principal: Principal = connection.user
+    is_held = principal.list_projects(action) != frozenset()
+    project = await _find_project(_get_store(connection), resource) if is_held else None
+    located = resource.model_copy(update={"project": project})
+    _record_check(connection, action, located)
+    if is_held and action not in principal.actions and not (project and principal.can_see(project)):
+        raise create_not_found_error(resource)
+    authorize(principal, action, located)
+    return located
+
+
+def list_checks(scope: Scope) -> list[tuple[Action, Resource]]:
+    """Return the actions that were checked for a request, in order. If it was denied, the last one is the reason."""
+    checks: list[tuple[Action, Resource]] = scope.get(_CHECKS_KEY, [])
+    return checks
 
 
 def require(action: Action, resource: ResourceKind) -> params.Depends:
@@ -99,3 +203,51 @@ def deny_if_undeclared(route: BaseRoute) -> BaseRoute:
 
 def _list_dependencies(route: BaseRoute) -> list[params.Depends]:
     return route.dependencies if isinstance(route, APIRoute | APIWebSocketRoute) else []
+
+
+def _get_store(connection: HTTPConnection) -> Store:
+    store: Store = connection.app.state.context.store
+    return store
+
+
+def _record_check(connection: HTTPConnection, action: Action, resource: Resource) -> None:
+    connection.scope.setdefault(_CHECKS_KEY, []).append((action, resource))
+
+
+def _list_project_requirements(connection: HTTPConnection) -> list[Requirement]:
+    return [each for each in list_requirements(connection.scope["route"]) if each.action in PROJECT_ACTIONS]
+
+
+def _find_owner(connection: HTTPConnection) -> str | None:
+    return next((resource.project for _, resource in list_checks(connection.scope) if resource.project), None)
+
+
+def _narrows_by_project(dependant: Dependant) -> bool:
+    is_narrowing = dependant.call in (get_project, get_visible_projects)
+    return is_narrowing or any(map(_narrows_by_project, dependant.dependencies))
+
+
+async def _enter_project(connection: HTTPConnection, principal: Principal, project: str) -> None:
+    """Authorize the route's project-scoped actions in a project. A foreign project is reported as missing."""
+    for each in _list_project_requirements(connection):
+        name = connection.path_params.get(_PATH_PARAMETERS.get(each.kind, ""), "")
+        resource = Resource(kind=each.kind, name=name, project=project)
+        _record_check(connection, each.action, resource)
+        if principal.can_see(project):
+            authorize(principal, each.action, resource)
+    if not principal.can_see(project):
+        raise project_not_found_error(project)
+    # Bindings are deleted with their project, so a member's project exists.
+    if project != DEFAULT_PROJECT and project not in principal.projects:
+        await _get_store(connection).projects.get(project)
+
+
+async def _find_project(store: Store, resource: Resource) -> str | None:
+    if resource.kind != "run":
+        return await store.projects.find_project(resource)
+    prefix, _, rest = resource.name.partition(".")
+    if prefix in WORKFLOW_ID_PREFIXES.values():
+        return await store.projects.find_project(Resource(kind="task", name=rest))
+    if prefix in _APP_WORKFLOW_ID_PREFIXES:
+        return await store.projects.find_project(Resource(kind="app", name=rest.partition(".")[0]))
+    return None

@@ -1,11 +1,17 @@
-"""Principals, actions, resources and actors: the vocabulary of authorization."""
+"""Principals, actions, roles, resources and actors: the vocabulary of authorization."""
 
-from typing import Literal, get_args
+from collections.abc import Collection, Iterable
+from functools import cache
+from typing import Annotated, Literal, NamedTuple, Self, get_args
+
+from pydantic import Field, StringConstraints, model_validator
 
 from iarnet.models.base import Value
+from iarnet.models.project import ProjectFilter, ProjectName
 
 Action = Literal[
     "analysis.run",
+    "app.add_capabilities",
     "app.adopt",
     "app.configure",
     "app.create",
@@ -14,6 +20,8 @@ Action = Literal[
     "app.exec",
     "app.operate",
     "app.read",
+    "binding.manage",
+    "binding.read",
     "code.read",
     "code.write",
     "docs.read",
@@ -33,10 +41,14 @@ Action = Literal[
     "peer.manage",
     "peer.read",
     "placement.simulate",
+    "project.configure",
+    "project.manage",
+    "project.read",
     "provider.manage",
     "provider.read",
     "registry.manage",
     "registry.read",
+    "role.read",
     "run.read",
     "run.replay",
     "secret.list",
@@ -66,8 +78,89 @@ administrators.
 `payload.encode` authenticates any workflow input, so it includes every action that a workflow performs.
 """
 
+Role = Literal["viewer", "deployer", "operator", "administrator"]
+"""A fixed set of actions. Each role includes those before it."""
+
+ROLES: tuple[Role, ...] = get_args(Role)
+
+ExtraPermission = Literal["app.add_capabilities", "app.exec", "peer.manage", "provider.manage", "task.run_process"]
+"""An action that a binding can add to its role."""
+
+
+class ActionRule(NamedTuple):
+    """Where an action applies, and who may perform it.
+
+    Attributes:
+        scope: A binding in one project grants only actions of the scope `project`.
+        role: The lowest role that has the action. With `member`, everyone with any binding has it on the whole node.
+            With None, only an administrator of all projects has it, unless a binding adds it.
+    """
+
+    scope: Literal["project", "node"]
+    role: Role | Literal["member"] | None
+
+
+ACTION_RULES: dict[Action, ActionRule] = {
+    "analysis.run": ActionRule("project", "deployer"),
+    "app.add_capabilities": ActionRule("project", None),
+    "app.adopt": ActionRule("node", "administrator"),
+    "app.configure": ActionRule("project", "deployer"),
+    "app.create": ActionRule("project", "deployer"),
+    "app.delete": ActionRule("project", "operator"),
+    "app.deploy": ActionRule("project", "deployer"),
+    "app.exec": ActionRule("project", "administrator"),
+    "app.operate": ActionRule("project", "deployer"),
+    "app.read": ActionRule("project", "viewer"),
+    "binding.manage": ActionRule("project", "administrator"),
+    "binding.read": ActionRule("project", "administrator"),
+    "code.read": ActionRule("project", "deployer"),
+    "code.write": ActionRule("project", "deployer"),
+    "docs.read": ActionRule("node", "member"),
+    "group.manage": ActionRule("node", "administrator"),
+    "group.read": ActionRule("node", "viewer"),
+    "lease.manage": ActionRule("node", "operator"),
+    "lease.read": ActionRule("node", "viewer"),
+    "logs.read": ActionRule("project", "viewer"),
+    "network.invite": ActionRule("node", "administrator"),
+    "network.manage": ActionRule("node", "administrator"),
+    "network.read": ActionRule("node", "viewer"),
+    "node.impersonate": ActionRule("node", "administrator"),
+    "node.read": ActionRule("node", "member"),
+    "node.read_logs": ActionRule("node", "administrator"),
+    "payload.decode": ActionRule("node", "administrator"),
+    "payload.encode": ActionRule("node", "administrator"),
+    "peer.manage": ActionRule("node", "administrator"),
+    "peer.read": ActionRule("node", "viewer"),
+    "placement.simulate": ActionRule("project", "deployer"),
+    "project.configure": ActionRule("project", "administrator"),
+    "project.manage": ActionRule("node", "administrator"),
+    "project.read": ActionRule("project", "viewer"),
+    "provider.manage": ActionRule("node", "administrator"),
+    "provider.read": ActionRule("node", "member"),
+    "registry.manage": ActionRule("project", "operator"),
+    "registry.read": ActionRule("project", "deployer"),
+    "role.read": ActionRule("node", "member"),
+    "run.read": ActionRule("project", "viewer"),
+    "run.replay": ActionRule("project", "operator"),
+    "secret.list": ActionRule("project", "deployer"),
+    "secret.write": ActionRule("project", "deployer"),
+    "task.manage": ActionRule("project", "deployer"),
+    "task.read": ActionRule("project", "viewer"),
+    "task.run": ActionRule("project", "deployer"),
+    "task.run_process": ActionRule("project", None),
+    "traffic.read": ActionRule("project", "viewer"),
+    "traffic.write": ActionRule("project", "operator"),
+    "volume.delete": ActionRule("project", "operator"),
+    "volume.read": ActionRule("project", "viewer"),
+}
+"""The role table. Every `Action` needs a row."""
+
+PROJECT_ACTIONS = frozenset(action for action, rule in ACTION_RULES.items() if rule.scope == "project")
+MEMBER_ACTIONS = frozenset(action for action, rule in ACTION_RULES.items() if rule.role == "member")
+
 ResourceKind = Literal[
     "app",
+    "binding",
     "deployment",
     "domain",
     "endpoint",
@@ -75,6 +168,7 @@ ResourceKind = Literal[
     "lease",
     "node",
     "peer",
+    "project",
     "provider",
     "registry",
     "route",
@@ -84,18 +178,114 @@ ResourceKind = Literal[
 ]
 
 
+OWNED_KINDS: frozenset[ResourceKind] = frozenset(
+    {"app", "deployment", "domain", "endpoint", "project", "route", "task"}
+)
+"""The kinds whose names are unique across projects, so that the store can tell the project from the name."""
+
+SubjectKind = Literal["user", "group"]
+SubjectName = Annotated[str, StringConstraints(pattern=r"^[^\x00-\x1f\x7f]{1,255}$"), Field(examples=["alice"])]
+
+
 class Resource(Value):
-    """The object of an action. An empty name stands for all resources of the kind."""
+    """The object of an action. An empty name stands for all resources of the kind.
+
+    Without a `project`, the action is needed in all projects.
+    """
 
     kind: ResourceKind
     name: str = ""
+    project: str | None = None
 
 
 class Principal(Value):
-    """The caller of a request, with the actions that it may perform on any resource."""
+    """The caller of a request.
+
+    Attributes:
+        actions: What it may do on the whole node and in every project.
+        projects: What it may do in addition, by project.
+    """
 
     name: str
     actions: frozenset[Action] = frozenset()
+    projects: dict[str, frozenset[Action]] = Field(default_factory=dict)
+
+    def is_allowed(self, action: Action, project: str | None = None) -> bool:
+        """Return whether it may perform an action in a project, or without one on the whole node."""
+        if action in self.actions:
+            return True
+        return action in PROJECT_ACTIONS and action in self.projects.get(project or "", ())
+
+    def list_projects(self, *actions: Action) -> ProjectFilter:
+        """Return the projects in which it may perform all of the actions, or None if it may in every project."""
+        if self.actions.issuperset(actions):
+            return None
+        return frozenset(name for name in self.projects if all(self.is_allowed(each, name) for each in actions))
+
+    def can_see(self, project: str) -> bool:
+        """Return whether it may know that a project, and what is in it, exists."""
+        return project in self.projects or not self.actions.isdisjoint(PROJECT_ACTIONS)
+
+    def restrict(self, actions: Collection[Action] | None = None, projects: ProjectFilter = None) -> Self:
+        """Return a copy with at most these actions, in at most these projects. None restricts nothing.
+
+        Restricted to projects, it keeps only those node-scoped actions that every member has.
+        """
+        kept = frozenset(ACTION_RULES if actions is None else actions)
+        everywhere, granted = self.actions, self.projects
+        if projects is not None:
+            granted = {name: (everywhere & PROJECT_ACTIONS).union(granted.get(name, ())) for name in projects}
+            everywhere &= MEMBER_ACTIONS
+        granted = {name: held & kept for name, held in granted.items() if held & kept}
+        return self.model_copy(update={"actions": everywhere & kept, "projects": granted})
+
+
+class RoleBinding(Value):
+    """The role of a user, or of a group of the identity provider, in one project or in all.
+
+    Attributes:
+        project: Null for all projects, and for the node.
+        permissions: Actions that the subject has in addition to those of the role.
+    """
+
+    subject_kind: SubjectKind = "user"
+    subject: SubjectName
+    role: Role
+    project: ProjectName | None
+    permissions: tuple[ExtraPermission, ...] = ()
+
+    @model_validator(mode="after")
+    def _check_scopes(self) -> Self:
+        if self.project and (unscoped := [each for each in self.permissions if each not in PROJECT_ACTIONS]):
+            raise ValueError(f"{unscoped[0]} applies to the whole node, so it needs a binding in all projects")
+        return self
+
+    @property
+    def actions(self) -> frozenset[Action]:
+        """What it grants in its project, or without one on the whole node."""
+        return list_role_actions(self.role, in_all_projects=self.project is None).union(self.permissions)
+
+
+@cache
+def list_role_actions(role: Role, *, in_all_projects: bool) -> frozenset[Action]:
+    """Return the actions of a role that is bound in one project or in all, without `MEMBER_ACTIONS`."""
+    included: set[str | None] = {*ROLES[: ROLES.index(role) + 1]}
+    if in_all_projects and role == "administrator":
+        included.add(None)
+    actions = frozenset(action for action, rule in ACTION_RULES.items() if rule.role in included)
+    return actions if in_all_projects else actions & PROJECT_ACTIONS
+
+
+def build_principal(name: str, bindings: Iterable[RoleBinding]) -> Principal:
+    """Return a principal with all that its bindings grant. Without a binding, it may do nothing."""
+    actions: frozenset[Action] = frozenset()
+    projects: dict[str, frozenset[Action]] = {}
+    for binding in bindings:
+        actions |= MEMBER_ACTIONS if binding.project else MEMBER_ACTIONS | binding.actions
+        if binding.project:
+            projects[binding.project] = binding.actions.union(projects.get(binding.project, ()))
+    # This runs for every request, and validation would check each action of each project again.
+    return Principal.model_construct(name=name, actions=actions, projects=projects)
 
 
 LOCAL_ADMINISTRATOR = Principal(name="local-admin", actions=frozenset(get_args(Action)))

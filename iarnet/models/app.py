@@ -8,6 +8,7 @@ from iarnet.models.access import SYSTEM_ACTOR
 from iarnet.models.base import AppName, Timestamp, Value
 from iarnet.models.component import Component
 from iarnet.models.edge import Edge
+from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.models.source import GitSource
 
 AppStatus = Literal["idle", "deploying", "running", "degraded", "stopping", "stopped", "failed", "deleting"]
@@ -36,6 +37,7 @@ class App(Value):
     """
 
     name: AppName
+    project: str = DEFAULT_PROJECT
     title: str = ""
     description: str = ""
     git: GitSource

@@ -8,6 +8,7 @@ from typing import Literal
 from iarnet.models.base import Timestamp, Value
 from iarnet.models.devices import DeviceGrant, DeviceNeeds
 from iarnet.models.preemption import Preemption
+from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.models.resources import Resources
 
 HostPort = tuple[int, str]
@@ -19,6 +20,8 @@ class Lease(Value):
 
     A `reserved` lease counts until `expires_at`, which is evaluated on read. An `active` lease counts until it is
     released. The ledger of the provider's owner picks `devices` from `resources.gpu_millis` and `device_needs`.
+
+    `project` is empty for a borrower's lease. For an application's lease, the ledger sets it from the name.
 
     A lease with a `parent`, the ID of an allocation's lease, takes its resources and devices from that one. It counts
     against the provider only once the parent has ended.
@@ -34,6 +37,7 @@ class Lease(Value):
     id: str
     provider_id: str
     app: str
+    project: str = DEFAULT_PROJECT
     component: str
     instance: str
     resources: Resources

@@ -13,6 +13,7 @@ from iarnet.models.container import DEFAULT_STOP_GRACE_PERIOD_S, BandwidthLimit,
 from iarnet.models.devices import DeviceGrant, DeviceNeeds, is_grantable_amount
 from iarnet.models.instance import PortBinding
 from iarnet.models.preemption import Preemption, Priority
+from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.models.resources import MIB, Resources
 from iarnet.models.task_files import INPUT_DIR_VARIABLE, OUTPUT_DIR_VARIABLE, ResolvedInput, TaskInput
 from iarnet.models.virtual_machine import ForwardedPort, VmOptions
@@ -263,6 +264,7 @@ class Task(Value):
 
     id: TaskId
     kind: TaskKind = "task"
+    project: str = DEFAULT_PROJECT
     claim: ClaimState | None = None
     spec: TaskSpec
     terms: AllocationTerms | None = None

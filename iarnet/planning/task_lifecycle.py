@@ -192,6 +192,7 @@ def build_task_lease(task: Task) -> Lease:
         id=attempt.instance,
         provider_id=attempt.provider_id,
         app=TASK_APP,
+        project=task.project,
         component=task.id,
         instance=attempt.instance,
         resources=task.spec.resources.to_resources(),

@@ -281,6 +281,7 @@ class PeerAccounting:
             id=_entry_id(lease, name),
             provider_id=lease.scope.provider_id,
             app=lease.ledger_app,
+            project="",
             component=component,
             instance=name,
             resources=resources,

@@ -4,21 +4,24 @@ from datetime import datetime
 from typing import Any
 
 from pydantic import ValidationError
-from sqlalchemy import Connection, Row, bindparam, func, select, update
+from sqlalchemy import Connection, Row, bindparam, select, update
 
 from iarnet.errors import AlreadyExists, InvalidInput, NotFound, StaleEpoch
 from iarnet.models.app import App, AppOverrides, AppStatus
 from iarnet.models.control import ControlEntry
+from iarnet.models.project import ProjectFilter
 from iarnet.models.source import GitSource
 from iarnet.models.workload import is_task_app
+from iarnet.store.app_names import ensure_app_project, filter_by_app_project, read_last_deployment
 from iarnet.store.base import Clock
 from iarnet.store.database import Database
 from iarnet.store.ledger import release_app_leases
 from iarnet.store.statements import delete_rows, select_rows
-from iarnet.store.tables import app_controls, apps, deployments, ports, sources
+from iarnet.store.tables import app_controls, app_names, apps, deployments, ports, sources
 from iarnet.store.traffic import increment_traffic_version
 
-_APPS = select(apps).order_by(apps.c.name)
+_PROJECT = select(app_names.c.project).where(app_names.c.name == apps.c.name).scalar_subquery()
+_APPS = select(apps, _PROJECT.label("project")).order_by(apps.c.name)
 _CONTROLS = select(app_controls.c.entry)
 _ANY_SOURCE = select(sources.c.commit).limit(1)
 _OTHER_RUNNING_DEPLOYMENT = (
@@ -48,11 +51,10 @@ class SqlAppRepository:
         """Read one app, or raise `NotFound`."""
         return await self._database.read(lambda connection: read_app(connection, name))
 
-    async def list(self) -> list[App]:
-        """Read all apps, ordered by name."""
-        return await self._database.read(
-            lambda connection: [_row_to_app(row) for row in select_rows(connection, _APPS)]
-        )
+    async def list(self, projects: ProjectFilter = None) -> list[App]:
+        """Read the apps of the projects, ordered by name."""
+        query = filter_by_app_project(_APPS, apps.c.name, projects)
+        return await self._database.read(lambda connection: [*map(_row_to_app, connection.execute(query))])
 
     async def set_status(self, name: str, status: AppStatus, epoch: int | None = None) -> None:
         """Update the status, unless the stored epoch is newer than `epoch`."""
@@ -113,12 +115,18 @@ def create_app(
             where=name,
             hint=f"Manage it on {controller}, or choose another name.",
         )
-    last = connection.scalar(select(func.max(deployments.c.epoch)).where(deployments.c.app == name))
+    _, epoch = read_last_deployment(connection, name)
     app = _new_app(
-        name=name, title=title, description=description, git=git, epoch=last or 0, created_at=now, updated_at=now
+        name=name, title=title, description=description, git=git, epoch=epoch, created_at=now, updated_at=now
     )
-    connection.execute(apps.insert().values({key: getattr(app, key) for key in App.model_fields}))
-    return app
+    return insert_app(connection, app, now)
+
+
+def insert_app(connection: Connection, app: App, now: datetime) -> App:
+    """Insert an app's row, and return the app with the project of its name, which by default is `default`."""
+    project = ensure_app_project(connection, app.name, now)
+    connection.execute(apps.insert(), {key: value for key, value in app if key != "project"})
+    return app.model_copy(update={"project": project})
 
 
 def _require_same_repository(app: App, git: GitSource) -> App:

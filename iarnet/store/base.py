@@ -28,6 +28,7 @@ from iarnet.models.peer_feed import DiscoveredProvider, PeerChangeBatch, PeerTab
 from iarnet.models.plan import ChangeCause, Plan
 from iarnet.models.pool import Pool
 from iarnet.models.preemption import Preemption
+from iarnet.models.project import ProjectFilter
 from iarnet.models.provider import ProviderRegistration, ProviderState
 from iarnet.models.resources import Resources
 from iarnet.models.scheduler import PolicyName
@@ -42,6 +43,7 @@ from iarnet.models.usage import UsagePoint, UsageReport
 from iarnet.models.volume import VolumeRecord
 from iarnet.models.workflow_io import ChangeRequest
 from iarnet.store.group_repository import GroupRepository
+from iarnet.store.project_repository import ProjectRepository, RoleBindingRepository
 
 Clock = Callable[[], datetime]
 
@@ -65,8 +67,8 @@ class AppRepository(Protocol):
         """Return an app, or raise `NotFound`."""
         ...
 
-    async def list(self) -> list[App]:
-        """Return all apps, sorted by name."""
+    async def list(self, projects: ProjectFilter = None) -> list[App]:
+        """Return the apps of the projects, sorted by name."""
 
     async def set_status(self, name: str, status: AppStatus, epoch: int | None = None) -> None:
         """Set an app's status. With `epoch`, raise `StaleEpoch` if a newer change has started."""
@@ -922,6 +924,14 @@ class TaskFileRepository(Protocol):
 
 class Store(Protocol):
     """The repositories of one database."""
+
+    @property
+    def projects(self) -> ProjectRepository:
+        """Projects, and the projects of application names."""
+
+    @property
+    def role_bindings(self) -> RoleBindingRepository:
+        """The roles of users and groups."""
 
     @property
     def apps(self) -> AppRepository:

@@ -10,7 +10,7 @@ from iarnet.models.deployment import Deployment
 from iarnet.models.lease import Lease
 from iarnet.models.plan import Plan
 from iarnet.store import tables
-from iarnet.store.apps import delete_app, find_app
+from iarnet.store.apps import delete_app, find_app, insert_app
 from iarnet.store.base import Clock
 from iarnet.store.database import Database
 from iarnet.store.ledger import import_lease
@@ -74,7 +74,7 @@ def _insert_app(connection: Connection, state: AppState, deployment: Deployment)
     app, revision = state.app, state.revision
     if find_app(connection, app.name):
         raise _conflict_error(app.name, f"an application named {app.name}")
-    connection.execute(tables.apps.insert(), dict(app))
+    insert_app(connection, app, deployment.started_at)
     plan = Plan(app=app.name, revision=app.revision, cause=deployment.cause, entry_providers=state.entry_providers)
     connection.execute(tables.deployments.insert(), {**dict(deployment), "plan": plan})
     connection.execute(tables.revisions.insert(), {"app": app.name, "number": revision.number, "revision": revision})

@@ -12,6 +12,7 @@ from iarnet.models.app import App, AppStatus
 from iarnet.models.deployment import Deployment, DeploymentFailure, DeploymentProgress, DeploymentStatus
 from iarnet.models.plan import ChangeCause, Plan
 from iarnet.models.workflow_io import ChangeRequest
+from iarnet.store.app_names import read_last_deployment
 from iarnet.store.apps import create_app, delete_app, read_app, update_app
 from iarnet.store.base import Clock
 from iarnet.store.database import Database
@@ -158,7 +159,7 @@ def _begin(connection: Connection, begin: BeginChangeInput, now: datetime) -> De
     newest = _select_newest(connection, begin.app).one_or_none()
     if newest and newest.status == "running":
         _supersede(connection, _row_to_deployment(newest), now)
-    number = newest.number + 1 if newest else 1
+    number = (newest.number if newest else read_last_deployment(connection, begin.app)[0]) + 1
     deployment = Deployment(
         id=f"{begin.app}.{number}",
         number=number,

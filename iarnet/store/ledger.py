@@ -16,6 +16,7 @@ from iarnet.models.resources import Resources
 from iarnet.models.sharing import is_borrowed
 from iarnet.placement.capacity import group_by_ledger
 from iarnet.store import tables
+from iarnet.store.app_names import assign_lease_projects
 from iarnet.store.base import Clock
 from iarnet.store.database import Database
 from iarnet.store.device_grants import assign_devices
@@ -167,6 +168,7 @@ def release_app_leases(connection: Connection, app: str, now: datetime) -> None:
 
 def import_lease(connection: Connection, lease: Lease, now: datetime) -> None:
     """Store the lease of an instance that already runs, without checking any limit, in the caller's transaction."""
+    lease = assign_lease_projects(connection, {lease.id: lease})[lease.id]
     write_leases(connection, old=read_leases(connection, _BY_IDS, ids=[lease.id]), new=[lease], now=now)
 
 
@@ -178,6 +180,7 @@ def reserve_leases(
     now: datetime,
 ) -> list[Lease]:
     """Write leases, by ID, in the caller's serializable transaction. See `ResourceLedger.reserve`."""
+    requested = assign_lease_projects(connection, requested)
     provider_ids = sorted({lease.provider_id for lease in requested.values()})
     states = connection.execute(_STATES).scalars().all()
     groups = group_by_ledger(states)

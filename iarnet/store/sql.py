@@ -20,8 +20,10 @@ from iarnet.store.peer_leases import SqlPeerLeaseRepository
 from iarnet.store.peers import SqlPeerRepository
 from iarnet.store.placements import SqlPlacementRepository
 from iarnet.store.pools import SqlPoolRepository
+from iarnet.store.projects import SqlProjectRepository
 from iarnet.store.providers import SqlProviderRepository
 from iarnet.store.revisions import SqlRevisionRepository
+from iarnet.store.role_bindings import SqlRoleBindingRepository
 from iarnet.store.scheduler import SqlSchedulerRepository
 from iarnet.store.secrets import SqlSecretRepository
 from iarnet.store.task_files import SqlTaskFileRepository
@@ -38,6 +40,8 @@ class SqlStore:
 
     def __init__(self, database: Database, clock: Clock) -> None:
         self._database = database
+        self.projects = SqlProjectRepository(database, clock)
+        self.role_bindings = SqlRoleBindingRepository(database)
         self.apps = SqlAppRepository(database, clock)
         self.app_details = SqlAppDetailsRepository(database)
         self.deployments = SqlDeploymentRepository(database, clock)

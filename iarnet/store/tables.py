@@ -19,6 +19,7 @@ from sqlalchemy import (
     text,
 )
 
+from iarnet.models.access import ExtraPermission
 from iarnet.models.analysis import Analysis
 from iarnet.models.app import AppEvent, AppOverrides, Revision
 from iarnet.models.app_traffic import AppMesh, BorrowedTraffic
@@ -80,6 +81,37 @@ def _usage_history(
         Index(f"ix_{name}_step_s_start_s", "step_s", "start_s"),
     )
 
+
+projects = Table(
+    "projects",
+    metadata,
+    Column("name", Text, primary_key=True),
+    Column("description", Text, nullable=False),
+    Column("created_at", UtcDateTime, nullable=False),
+)
+
+# An empty `project` stands for all projects.
+role_bindings = Table(
+    "role_bindings",
+    metadata,
+    Column("subject_kind", Text, primary_key=True),
+    Column("subject", Text, primary_key=True),
+    Column("project", Text, primary_key=True, index=True),
+    Column("role", Text, nullable=False),
+    Column("permissions", JsonDocument(tuple[ExtraPermission, ...], cache_size=64), nullable=False),
+)
+
+# A row outlives its app, as volumes and secrets do. When a name leaves its project, its deployments are deleted, and
+# the row keeps their last number and epoch. `claimed_at` is when it then came to its current project.
+app_names = Table(
+    "app_names",
+    metadata,
+    Column("name", Text, primary_key=True),
+    Column("project", Text, ForeignKey("projects.name"), index=True),
+    Column("claimed_at", UtcDateTime),
+    Column("last_number", Integer, nullable=False, server_default=text("0")),
+    Column("last_epoch", BigInteger, nullable=False, server_default=text("0")),
+)
 
 apps = Table(
     "apps",
@@ -277,6 +309,7 @@ leases = Table(
     Column("preemption", JsonDocument(Preemption)),
     Column("is_claim", Boolean),
     Column("bandwidth_bps", BigInteger, nullable=False, server_default="0"),
+    Column("project", Text, nullable=False, index=True, server_default="default"),
 )
 
 peer_leases = Table(
@@ -470,6 +503,7 @@ tasks = Table(
     Column("finished_at", UtcDateTime),
     Column("task", JsonDocument(Task), nullable=False),
     Column("kind", Text, nullable=False, server_default="task"),
+    Column("project", Text, nullable=False, index=True, server_default="default"),
     sqlite_autoincrement=True,
 )
 

@@ -19,6 +19,7 @@ from iarnet.placement.capacity import allocatable_resources, enforced_resources
 from iarnet.placement.preemption import name_victim
 from iarnet.planning.gang_lifecycle import concerns_gang, settle_gang
 from iarnet.planning.task_lifecycle import begin_attempt, build_task_lease, mark_preempted, skip_task
+from iarnet.store.app_names import require_project
 from iarnet.store.base import Clock
 from iarnet.store.database import Database
 from iarnet.store.ledger import mark_leases, release_leases, replace_lease_devices, reserve_leases, set_lease_expiry
@@ -192,12 +193,15 @@ def _submit(connection: Connection, submitted: Sequence[Task], now: datetime) ->
                 hint="Use a new key, or repeat the first submission exactly.",
             )
         return existing
+    require_project(connection, submitted[0].project)
     require_pools(connection, (task.spec.placement.pool for task in submitted))
     own = {task.id for task in submitted}
     earlier = [_require(connection, id) for id in sorted({id for t in submitted for id in t.dependencies} - own)]
     blocked = {"state": "blocked", "message": _BLOCKED}
     stored = [task.model_copy(update=blocked) if task.dependencies else task for task in submitted]
-    rows = [{"id": t.id, "kind": t.kind, "state": t.state, "notice": 1, "task": t} for t in stored]
+    rows = [
+        {"id": t.id, "kind": t.kind, "project": t.project, "state": t.state, "notice": 1, "task": t} for t in stored
+    ]
     connection.execute(tasks.insert(), rows)
     add_file_references(connection, stored)
     if edges := [{"task_id": task.id, "dependency_id": id} for task in stored for id in task.dependencies]:

@@ -1,0 +1,135 @@
+"""SQL storage of projects."""
+
+from datetime import datetime
+from typing import Any
+
+from sqlalchemy import Column, Connection, Select, bindparam, select, update
+
+from iarnet.errors import AlreadyExists, Conflict
+from iarnet.models.access import Resource, ResourceKind
+from iarnet.models.project import DEFAULT_PROJECT, Project, ProjectFilter, project_not_found_error
+from iarnet.store import tables
+from iarnet.store.app_names import claim_app_name, filter_by_project, is_name_in_use, release_app_name
+from iarnet.store.base import Clock
+from iarnet.store.database import Database
+from iarnet.store.statements import delete_rows, select_rows
+
+_project = tables.projects.c
+_name = tables.app_names.c
+_PROJECTS = select(tables.projects).order_by(_project.name)
+_NAMES = select(_name.name, _name.project).where(_name.project.is_not(None)).order_by(_name.name)
+_CLAIM_TIMES = select(_name.claimed_at)
+
+
+def _select_by_key(project: Column[str], key: Column[str]) -> Select[Any]:
+    return select(project).where(key == bindparam("key")).limit(1)
+
+
+def _select_through_app(key: Column[str]) -> Select[Any]:
+    return _select_by_key(_name.project, key).where(_name.name == key.table.c.app)
+
+
+_PROJECT_QUERIES: dict[ResourceKind, Select[Any]] = {
+    "app": _select_by_key(_name.project, _name.name),
+    "deployment": _select_through_app(tables.deployments.c.id),
+    "domain": _select_through_app(tables.domains.c.host),
+    "endpoint": _select_through_app(tables.endpoints.c.instance),
+    "project": _select_by_key(_project.name, _project.name),
+    "route": _select_through_app(tables.routes.c.id),
+    "task": _select_by_key(tables.tasks.c.project, tables.tasks.c.id),
+}
+# What keeps a project from being deleted, besides application names that are in use: its description, the column that
+# names it, and the command that lists it.
+_HOLDINGS: tuple[tuple[str, Column[str], str], ...] = (
+    ("the task, claim or allocation", tables.tasks.c.id, "iarnet tasks ls"),
+)
+
+
+class SqlProjectRepository:
+    """SQL implementation of `ProjectRepository`."""
+
+    def __init__(self, database: Database, clock: Clock) -> None:
+        self._database = database
+        self._clock = clock
+
+    async def create(self, name: str, description: str = "") -> Project:
+        """Insert the project in a serializable transaction."""
+        project = Project(name=name, description=description, created_at=self._clock())
+
+        def work(connection: Connection) -> None:
+            if select_rows(connection, _PROJECTS, name=name).first():
+                raise AlreadyExists(f"Project {name!r} already exists.", where=name, hint="Choose another name.")
+            connection.execute(tables.projects.insert(), dict(project))
+
+        await self._database.write_serializable(work)
+        return project
+
+    async def get(self, name: str) -> Project:
+        """Read one project."""
+        return await self._database.read(lambda connection: _read(connection, name))
+
+    async def list_projects(self, projects: ProjectFilter = None) -> list[Project]:
+        """Read the projects, ordered by name."""
+        query = filter_by_project(_PROJECTS, _project.name, projects)
+        return await self._database.read(lambda c: [Project(**row._mapping) for row in c.execute(query)])
+
+    async def set_description(self, name: str, description: str) -> Project:
+        """Update the description."""
+
+        def work(connection: Connection) -> Project:
+            connection.execute(update(tables.projects).where(_project.name == name).values(description=description))
+            return _read(connection, name)
+
+        return await self._database.write(work)
+
+    async def delete(self, name: str) -> None:
+        """Check that the project is empty and delete it, in one serializable transaction."""
+        await self._database.write_serializable(lambda connection: _delete(connection, name))
+
+    async def claim_app_name(self, app: str, project: str, take_from: ProjectFilter = frozenset()) -> None:
+        """Assign the name in a serializable transaction."""
+        now = self._clock()
+        await self._database.write_serializable(lambda c: claim_app_name(c, app, project, now, take_from))
+
+    async def find_claim_time(self, app: str) -> datetime | None:
+        """Read the name's `claimed_at`."""
+        return await self._database.read(lambda connection: select_rows(connection, _CLAIM_TIMES, name=app).scalar())
+
+    async def map_app_names(self, projects: ProjectFilter = None) -> dict[str, str]:
+        """Read the names that belong to the projects."""
+        query = filter_by_project(_NAMES, _name.project, projects)
+        return await self._database.read(lambda c: {row.name: row.project for row in c.execute(query)})
+
+    async def find_project(self, resource: Resource) -> str | None:
+        """Look up the resource by its key."""
+        # PostgreSQL rejects NUL in a parameter, and no key contains one.
+        if "\0" in resource.name:
+            return None
+        query = _PROJECT_QUERIES[resource.kind]
+        return await self._database.read(lambda connection: connection.scalar(query, {"key": resource.name}))
+
+
+def _read(connection: Connection, name: str) -> Project:
+    if row := select_rows(connection, _PROJECTS, name=name).first():
+        return Project(**row._mapping)
+    raise project_not_found_error(name)
+
+
+def _delete(connection: Connection, name: str) -> None:
+    _read(connection, name)
+    if name == DEFAULT_PROJECT:
+        raise Conflict("The default project cannot be deleted.", where=name, hint="Delete what it holds instead.")
+    for description, column, command in _HOLDINGS:
+        if held := connection.scalar(select(column).where(column.table.c.project == name).limit(1)):
+            raise _not_empty_error(name, f"{description} {held}", command)
+    for app in select_rows(connection, _NAMES, project=name).scalars().all():
+        if is_name_in_use(connection, app):
+            raise _not_empty_error(name, f"the application {app}, or its volumes or secrets", "iarnet ls")
+        release_app_name(connection, app)
+    delete_rows(connection, tables.role_bindings, project=name)
+    delete_rows(connection, tables.projects, name=name)
+
+
+def _not_empty_error(project: str, held: str, command: str) -> Conflict:
+    hint = f"Delete that first. List what is left with `{command} --project {project}`."
+    return Conflict(f"Project {project} still holds {held}.", where=project, hint=hint)
