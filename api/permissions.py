@@ -34,6 +34,7 @@ from iarnet.store.base import Store
 # The path parameter that names a resource of each kind. Without it, a route acts on all resources of the kind.
 _PATH_PARAMETERS: dict[ResourceKind, str] = {
     "app": "app",
+    "binding": "subject",
     "deployment": "deployment_id",
     "domain": "host",
     "endpoint": "instance",
@@ -94,18 +95,29 @@ async def get_project(connection: HTTPConnection, principal: PrincipalDep, selec
     return project
 
 
-async def get_visible_projects(
-    connection: HTTPConnection, principal: PrincipalDep, selected: SelectedProjectDep
-) -> ProjectFilter:
-    """Return the projects in which the caller has all of the route's actions, or only the selected one.
+async def get_accessible_projects(connection: HTTPConnection, principal: PrincipalDep) -> ProjectFilter:
+    """Return the projects in which the caller has all of the route's actions, whichever one is selected.
 
     On a route without a project-scoped action, these are the projects that the caller may read.
     """
-    if selected:
-        await _enter_project(connection, principal, selected)
-    actions = [each.action for each in _list_project_requirements(connection)] or ["project.read"]
-    visible = principal.list_projects(*actions)
-    return frozenset({selected} if is_visible(selected, visible) else ()) if selected else visible
+    actions = [each.action for each in _list_project_requirements(connection)]
+    return principal.list_projects(*actions or ["project.read"])
+
+
+AccessibleProjectsDep = Annotated[ProjectFilter, Depends(get_accessible_projects)]
+
+
+async def get_visible_projects(
+    connection: HTTPConnection,
+    principal: PrincipalDep,
+    accessible: AccessibleProjectsDep,
+    selected: SelectedProjectDep,
+) -> ProjectFilter:
+    """Return the projects that a list includes: the selected one, or else all accessible ones."""
+    if not selected:
+        return accessible
+    await _enter_project(connection, principal, selected)
+    return frozenset({selected} if is_visible(selected, accessible) else ())
 
 
 ProjectDep = Annotated[str, Depends(get_project)]
@@ -223,7 +235,7 @@ def _find_owner(connection: HTTPConnection) -> str | None:
 
 
 def _narrows_by_project(dependant: Dependant) -> bool:
-    is_narrowing = dependant.call in (get_project, get_visible_projects)
+    is_narrowing = dependant.call in (get_project, get_accessible_projects)
     return is_narrowing or any(map(_narrows_by_project, dependant.dependencies))
 
 

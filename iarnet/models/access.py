@@ -184,7 +184,8 @@ OWNED_KINDS: frozenset[ResourceKind] = frozenset(
 """The kinds whose names are unique across projects, so that the store can tell the project from the name."""
 
 SubjectKind = Literal["user", "group"]
-SubjectName = Annotated[str, StringConstraints(pattern=r"^[^\x00-\x1f\x7f]{1,255}$"), Field(examples=["alice"])]
+SUBJECT_PATTERN = r"^[^\x00-\x1f\x7f]{1,255}$"
+SubjectName = Annotated[str, StringConstraints(pattern=SUBJECT_PATTERN), Field(examples=["alice"])]
 
 
 class Resource(Value):
