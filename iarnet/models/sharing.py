@@ -159,5 +159,10 @@ def is_borrowed(ledger_app: str) -> bool:
     return ledger_app.startswith(_LEDGER_PREFIX)
 
 
+def get_peer_lease_id(ledger_app: str) -> str:
+    """Return the ID of the peer lease for which an application name in the ledger stands."""
+    return ledger_app.removeprefix(_LEDGER_PREFIX)
+
+
 def _digest(*parts: str) -> str:
     return hashlib.sha256("\n".join(parts).encode()).hexdigest()[:16]

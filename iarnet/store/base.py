@@ -42,6 +42,7 @@ from iarnet.models.traffic import Endpoint, EndpointState, Route, Service
 from iarnet.models.usage import UsagePoint, UsageReport
 from iarnet.models.volume import VolumeRecord
 from iarnet.models.workflow_io import ChangeRequest
+from iarnet.store.cost_repository import CostRepository
 from iarnet.store.group_repository import GroupRepository
 from iarnet.store.project_repository import ProjectRepository, RoleBindingRepository
 
@@ -1011,6 +1012,10 @@ class Store(Protocol):
     @property
     def groups(self) -> GroupRepository:
         """Swarm groups."""
+
+    @property
+    def costs(self) -> CostRepository:
+        """Usage records."""
 
     @property
     def peer_leases(self) -> PeerLeaseRepository:

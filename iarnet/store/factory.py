@@ -2,12 +2,14 @@
 
 from pathlib import Path
 
-from sqlalchemy import URL, make_url
+from sqlalchemy import URL, Connection, make_url
 from sqlalchemy.exc import ArgumentError
 
 from iarnet.errors import InvalidConfig, PrerequisiteMissing
 from iarnet.store.base import Clock
 from iarnet.store.database import Database
+from iarnet.store.lease_rows import read_leases, select_for_update
+from iarnet.store.metering import meter_existing_leases
 from iarnet.store.schema_upgrade import upgrade_schema
 from iarnet.store.sql import SqlStore
 from iarnet.store.sqlite import SqliteDatabase
@@ -29,7 +31,7 @@ async def open_store(url: str, clock: Clock) -> SqlStore:
     """
     database = open_database(url)
     try:
-        await database.write(upgrade_schema)
+        await database.write(lambda connection: _upgrade(connection, clock))
     except BaseException:
         await database.aclose()
         raise
@@ -49,6 +51,11 @@ def open_database(url: str) -> Database:
             return _open_postgresql(parsed)
         case other:
             raise _invalid_url_error(f"database_url uses the unsupported database {other}.")
+
+
+def _upgrade(connection: Connection, clock: Clock) -> None:
+    if upgrade_schema(connection):
+        meter_existing_leases(connection, read_leases(connection, select_for_update()), clock())
 
 
 def _open_sqlite(url: URL) -> Database:

@@ -9,6 +9,7 @@ from sqlalchemy import ColumnElement, Connection, Row, Select, bindparam, delete
 from iarnet.models.lease import Lease, LeaseChange
 from iarnet.models.resources import Resources
 from iarnet.store import tables
+from iarnet.store.metering import meter_lease_changes
 
 _lease = tables.leases.c
 _INSERT = tables.leases.insert()
@@ -57,6 +58,7 @@ def row_to_lease(row: Row[Any]) -> Lease:
 
 def _notify_listeners(connection: Connection, changes: Iterable[LeaseChange]) -> None:
     """Pass the changes to everything that must commit together with the ledger."""
+    meter_lease_changes(connection, changes)
 
 
 def _list_changes(before: Mapping[str, Lease], after: Mapping[str, Lease], now: datetime) -> Iterator[LeaseChange]:

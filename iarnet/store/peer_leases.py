@@ -3,10 +3,12 @@
 from datetime import datetime
 from typing import Any
 
-from sqlalchemy import Row, select, update
+from sqlalchemy import Connection, Row, select, update
 
 from iarnet.models.sharing import PeerLease, Scope
+from iarnet.store.base import Clock
 from iarnet.store.database import Database
+from iarnet.store.metering import apply_borrower
 from iarnet.store.statements import delete_rows, select_rows, upsert_row
 from iarnet.store.tables import peer_leases
 
@@ -16,13 +18,20 @@ _ALL = select(peer_leases).order_by(peer_leases.c.id)
 class SqlPeerLeaseRepository:
     """SQL implementation of `PeerLeaseRepository`."""
 
-    def __init__(self, database: Database) -> None:
+    def __init__(self, database: Database, clock: Clock) -> None:
         self._database = database
+        self._clock = clock
 
     async def save(self, lease: PeerLease) -> None:
-        """Upsert a lease."""
+        """Upsert a lease, and attribute its usage to its controller."""
         values = lease.scope.model_dump(exclude={"is_local"}) | {"lease": lease, "renewed_at": lease.renewed_at}
-        await self._database.write(lambda connection: upsert_row(connection, peer_leases, {"id": lease.id}, values))
+        now = self._clock()
+
+        def work(connection: Connection) -> None:
+            upsert_row(connection, peer_leases, {"id": lease.id}, values)
+            apply_borrower(connection, lease, now)
+
+        await self._database.write_serializable(work)
 
     async def renew(self, scope: Scope, time: datetime, controller_id: str | None = None) -> None:
         """Update the selected leases in one statement."""

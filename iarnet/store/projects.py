@@ -12,6 +12,7 @@ from iarnet.store import tables
 from iarnet.store.app_names import claim_app_name, filter_by_project, is_name_in_use, release_app_name
 from iarnet.store.base import Clock
 from iarnet.store.database import Database
+from iarnet.store.metering import retire_project_usage
 from iarnet.store.statements import delete_rows, select_rows
 
 _project = tables.projects.c
@@ -126,6 +127,7 @@ def _delete(connection: Connection, name: str) -> None:
         if is_name_in_use(connection, app):
             raise _not_empty_error(name, f"the application {app}, or its volumes or secrets", "iarnet ls")
         release_app_name(connection, app)
+    retire_project_usage(connection, name)
     delete_rows(connection, tables.role_bindings, project=name)
     delete_rows(connection, tables.projects, name=name)
 

@@ -15,6 +15,7 @@ from iarnet.store.database import Database
 from iarnet.store.device_grants import read_granted
 from iarnet.store.groups import add_groups
 from iarnet.store.ledger import sum_leases
+from iarnet.store.metering import apply_prices, has_outdated_prices
 from iarnet.store.pools import read_pools
 from iarnet.store.statements import (
     delete_rows,
@@ -88,12 +89,16 @@ class SqlProviderRepository:
         """Upsert a state if it is the newest, or if the stored one is dated implausibly far ahead."""
         values = {"state": state, "seen_at": state.seen_at}
         future_filter = {"provider_id": state.info.id, "latest": state.seen_at + MAX_CLOCK_SKEW}
+        now = self._clock()
 
-        def work(connection: Connection) -> None:
+        def work(connection: Connection) -> bool:
             if not upsert_row(connection, provider_states, {"id": state.info.id}, values, _NOT_OLDER):
                 connection.execute(_REPLACE_FUTURE_STATE, future_filter | values)
+            return has_outdated_prices(connection, state.info, now)
 
-        await self._database.write(work)
+        # Only a change of prices needs the ledger's isolation. If it is interrupted, the next state repeats it.
+        if await self._database.write(work):
+            await self._database.write_serializable(lambda connection: apply_prices(connection, state.info.id, now))
 
     async def claim_home(self, state: ProviderState) -> str:
         """Insert the state if there is none, and return the stored owning node."""

@@ -2,14 +2,14 @@
 
 from sqlalchemy import Connection, inspect, text
 
-HEAD_REVISION = "0127_from_0126"
+HEAD_REVISION = "0128_from_0127"
 """The newest revision in `migrations/versions`."""
 
 _ADVISORY_LOCK_KEY = 0x1A12_4E7  # arbitrary, but must be the same in every version
 
 
-def upgrade_schema(connection: Connection) -> None:
-    """Migrate the schema atomically, in the connection's transaction.
+def upgrade_schema(connection: Connection) -> bool:
+    """Migrate the schema atomically, in the connection's transaction. Return False if it was current.
 
     If several processes open the database concurrently, one migrates and the others wait: on SQLite because of BEGIN
     IMMEDIATE, on PostgreSQL because of an advisory lock.
@@ -20,11 +20,12 @@ def upgrade_schema(connection: Connection) -> None:
     if connection.dialect.name == "postgresql":
         connection.execute(text("SELECT pg_advisory_xact_lock(:key)"), {"key": _ADVISORY_LOCK_KEY})
     if _read_revision(connection) == HEAD_REVISION:
-        return
+        return False
     # Imported lazily: the schema is almost always current, and importing Alembic takes longer than this check.
     from iarnet.store.alembic_runner import run_migrations
 
     run_migrations(connection)
+    return True
 
 
 def _read_revision(connection: Connection) -> str | None:

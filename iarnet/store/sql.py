@@ -7,6 +7,7 @@ from iarnet.store.app_details import SqlAppDetailsRepository
 from iarnet.store.apps import SqlAppRepository
 from iarnet.store.base import Clock
 from iarnet.store.controls import SqlControlRepository
+from iarnet.store.costs import SqlCostRepository
 from iarnet.store.database import Database
 from iarnet.store.deployments import SqlDeploymentRepository
 from iarnet.store.domains import SqlDomainRepository
@@ -61,7 +62,8 @@ class SqlStore:
         self.task_logs = SqlTaskLogRepository(database)
         self.task_files = SqlTaskFileRepository(database)
         self.groups = SqlGroupRepository(database)
-        self.peer_leases = SqlPeerLeaseRepository(database)
+        self.peer_leases = SqlPeerLeaseRepository(database, clock)
+        self.costs = SqlCostRepository(database, clock)
         self.controls = SqlControlRepository(database, clock)
         self.traffic = SqlTrafficRepository(database)
         self.domains = SqlDomainRepository(database)

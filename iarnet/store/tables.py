@@ -113,6 +113,22 @@ app_names = Table(
     Column("last_epoch", BigInteger, nullable=False, server_default=text("0")),
 )
 
+
+def _usage_records(name: str, *items: Any, indexes: list[tuple[str, ...]]) -> Table:
+    """Return a table of usage records. They have no foreign keys, because they outlive what they name."""
+    subject = ("project", "kind", "workload", "title", "instance", "provider_id", "direction", "peer_id", "peer_name")
+    integers = ("cpu_millis", "memory_bytes", "storage_bytes", "gpu_millis", "start_ms", "end_ms")
+    return Table(
+        name,
+        metadata,
+        *(Column(column, Text, nullable=False) for column in subject),
+        *(Column(column, BigInteger, nullable=False) for column in integers),
+        *(Column(column, Double, nullable=False) for column in ("core_price", "memory_price", "gpu_price")),
+        *items,
+        *(Index(f"ix_{name}_{'_'.join(columns)}", *columns) for columns in indexes),
+    )
+
+
 apps = Table(
     "apps",
     metadata,
@@ -310,6 +326,50 @@ leases = Table(
     Column("is_claim", Boolean),
     Column("bandwidth_bps", BigInteger, nullable=False, server_default="0"),
     Column("project", Text, nullable=False, index=True, server_default="default"),
+)
+
+# One row per lease. `end_ms` is its expiry, and `start_ms` is in the future while its allocation pays for it.
+open_usage_records = _usage_records(
+    "open_usage_records",
+    Column("lease_id", Text, primary_key=True),
+    Column("app", Text, nullable=False),
+    Column("parent", Text),
+    indexes=[("project",), ("provider_id",)],
+)
+
+# `number` orders the records of one borrower, and is null unless the record is of its work.
+usage_records = _usage_records(
+    "usage_records",
+    Column("id", BigInteger().with_variant(Integer, "sqlite"), primary_key=True),
+    Column("number", BigInteger),
+    indexes=[("end_ms",), ("peer_id", "number"), ("peer_id", "instance")],
+)
+
+# Copies from owners. `borrower_id` is the node that fetched them, because several nodes may share a database.
+owner_usage_records = _usage_records(
+    "owner_usage_records",
+    Column("id", BigInteger().with_variant(Integer, "sqlite"), primary_key=True),
+    Column("borrower_id", Text, nullable=False),
+    Column("number", BigInteger),
+    Column("fetched_ms", BigInteger, nullable=False),
+    UniqueConstraint("peer_id", "borrower_id", "number"),
+    indexes=[("end_ms",)],
+)
+
+# The cost of a project's rows in `usage_records`, as a fraction such as `7/3600`. SQLite has no exact decimals.
+monthly_spend = Table(
+    "monthly_spend",
+    metadata,
+    Column("project", Text, primary_key=True),
+    Column("month_ms", BigInteger, primary_key=True, autoincrement=False),
+    Column("amount", Text, nullable=False),
+)
+
+lent_record_numbers = Table(
+    "lent_record_numbers",
+    metadata,
+    Column("peer_id", Text, primary_key=True),
+    Column("number", BigInteger, nullable=False),
 )
 
 peer_leases = Table(
