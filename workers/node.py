@@ -47,6 +47,7 @@ from iarnet.errors import PrerequisiteMissing
 from iarnet.gateway.composite import CompositeGateway
 from iarnet.gateway.mesh import GatewayMesh
 from iarnet.gateway.refresh_loop import run_gateway_refresh_loop
+from iarnet.metering.record_exchange import RecordExchange
 from iarnet.models.resources import ProviderLimits, Resources
 from iarnet.monitoring.host_monitor import HostMonitor
 from iarnet.monitoring.provider_monitor import ProviderMonitor
@@ -225,6 +226,8 @@ async def _start_grpc_services(
     if role == "api":
         await stack.enter_async_context(run_grpc_server(settings, projects, token))
         return None
+    records = RecordExchange(adapters.store, adapters.peer_calls, settings.node_name, utc_now)
+    records.register(adapters.peer_methods)
     # Imported late and in a thread, so that the workers resume their work first.
     network = await asyncio.to_thread(_create_network, settings, adapters, GrpcServers(settings, projects, token))
     service = await stack.enter_async_context(network)
@@ -238,6 +241,7 @@ async def _start_grpc_services(
     following = adapters.peer_providers.follow_peers(service.membership.is_trusted_with_secrets)
     await stack.enter_async_context(run_in_background(following, "providers of peers"))
     await stack.enter_async_context(run_in_background(adapters.control.exchange.run(), "control records"))
+    await stack.enter_async_context(run_in_background(records.run(service.membership.node_id), "usage records"))
     return service
 
 

@@ -12,6 +12,7 @@ from iarnet.cli.commands import (
     claims,
     code,
     console,
+    costs,
     doctor,
     domains,
     env,
@@ -49,7 +50,7 @@ HELP_SECTIONS = {
     "Deploy": ("deploy", "import", "branches", "analyze", "plan", "export", "retry", "rollback", "cancel", "code"),
     "Manage applications": ("start", "stop", "restart", "scale", "exec", "delete", "env", "secrets", "volumes"),
     "Tasks": ("run", "tasks", "claims", "allocations"),
-    "Inspect": ("apps", "status", "usage", "top", "logs", "events", "why", "simulate", "replay"),
+    "Inspect": ("apps", "status", "usage", "costs", "top", "logs", "events", "why", "simulate", "replay"),
     "Traffic": ("domains", "routes", "endpoints", "ca"),
     "Node and providers": (
         "up",
@@ -113,6 +114,7 @@ COMMANDS: dict[str, Command] = {
     "exec": OptionsFirst(exec.exec_command, has_global_options=False),
     "run": OptionsFirst(run.run_task),
     "groups": Group("List and manage groups of nodes that share a queue.", groups.COMMANDS),
+    "costs": Group("Report metered usage and its cost.", costs.COMMANDS),
     "apps": Group(
         "List and describe applications.",
         {"ls": apps.list_apps, "edit": app_details.edit_app, "diff": app_details.diff_revisions},
