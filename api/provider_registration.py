@@ -21,10 +21,11 @@ async def register_provider(
     """Move the credentials in `config` to the secret store, and add the provider. A failure leaves no secret behind.
 
     Raises:
-        Forbidden: The principal may not use the node's own service account.
+        Forbidden: The principal may not use the node's own service account, or name a stored secret.
         AlreadyExists: The ID is in use.
     """
     _authorize_service_account(principal, request)
+    _authorize_stored_secrets(principal, request)
     names = {key: f"{request.secret_prefix}/{key}" for key in request.config if key in _CREDENTIAL_KEYS}
     if names:
         await _require_unregistered(context, request.id)
@@ -47,6 +48,7 @@ async def check_registration(
 ) -> ConnectionTest:
     """Test the connection of a registration, and keep nothing. Raises `Forbidden`."""
     _authorize_service_account(principal, request)
+    _authorize_stored_secrets(principal, request)
     try:
         await _require_unregistered(context, request.id)
         return describe_inspection(request.type, await _inspect(context, request))
@@ -134,6 +136,12 @@ async def _replace_credentials(
             names[key] = f"{registration.secret_prefix}/{key}"
         await context.secrets.put(names[key], value)
     return registration.model_copy(update={"config": config, "secrets": names})
+
+
+def _authorize_stored_secrets(principal: Principal, request: ProviderRegistration) -> None:
+    # The node sends them to whichever server the registration names, and they could be anyone's.
+    for name in request.secrets.values():
+        authorize(principal, "node.manage_secrets", Resource(kind="secret", name=name))
 
 
 async def _require_unregistered(context: ApiContext, provider_id: str) -> None:

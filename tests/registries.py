@@ -15,6 +15,6 @@ class OfflineRegistryClient(RegistryClient):
     def __init__(self, secrets: SecretStore) -> None:
         super().__init__(RegistryCredentials(secrets))
 
-    async def verify_credential(self, credential: RegistryCredential) -> None:
+    async def verify_credential(self, credential: RegistryCredential, *, trusted: bool = True) -> None:
         if credential.password == REJECTED_PASSWORD:
             raise ImageUnavailable("The registry rejected the credential.", hint="Store a valid credential.")

@@ -7,12 +7,13 @@ from pydantic import ConfigDict
 
 from api.deps import ContextDep, RunsDep, StarterDep
 from api.errors import error_responses
-from api.permissions import require
+from api.permissions import ProjectDep, require
 from api.schemas.requests import PlainText
 from iarnet.control.adoption import AdoptionService
 from iarnet.errors import AlreadyExists, Conflict, NotFound, PrerequisiteMissing, StoreUnavailable
 from iarnet.models.base import AppName, Value
 from iarnet.models.control import AdoptableApp, AdoptRequest, AdoptResult
+from iarnet.models.project import DEFAULT_PROJECT
 
 router = APIRouter(prefix="/api/v1/adoptions", tags=["network"])
 
@@ -62,12 +63,16 @@ async def adopt_app(
     context: ContextDep,
     starter: StarterDep,
     runs: RunsDep,
+    project: ProjectDep,
     body: AdoptBody = AdoptBody(),
 ) -> AdoptResult:
     """Make this admin node the controller of an application whose controller is lost. It can be repeated.
 
-    Healing continues in the background. The response names the secrets that were not recovered.
+    It joins the project that has its name, or else the selected one. Healing continues in the background. The
+    response names the secrets that were not recovered.
     """
+    if project != DEFAULT_PROJECT:
+        await context.store.projects.claim_app_name(app, project)
     run = await starter.adopt(AdoptRequest(app=app, node=context.node, origin=body.origin))
     result: AdoptResult = await runs.result(run.workflow_id, run.run_id, AdoptResult)
     return result

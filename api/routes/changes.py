@@ -18,7 +18,8 @@ from api.schemas.requests import (
     ScaleBody,
     VariablesBody,
 )
-from api.validation.reference_checks import check_component_exists, check_secrets_exist, not_running_error
+from api.secret_scope import SecretScope, SecretScopeDep
+from api.validation.reference_checks import check_component_exists, not_running_error
 from api.variables import VariableOverrides, convert_variables
 from api.views.apps import load_current_revision
 from iarnet.analysis.overrides import validate_override_values
@@ -75,10 +76,15 @@ class RetryAccepted(RunAccepted):
     dependencies=[require("app.deploy", "app")],
 )
 async def plan_app(
-    app: AppName, context: ContextDep, starter: StarterDep, runs: RunsDep, body: ChangeBody = ChangeBody()
+    app: AppName,
+    context: ContextDep,
+    starter: StarterDep,
+    runs: RunsDep,
+    scope: SecretScopeDep,
+    body: ChangeBody = ChangeBody(),
 ) -> Plan:
     """Return the operations that a deployment would perform, without performing them."""
-    request, _ = await _build_deploy_request(context, app, body)
+    request, _ = await _build_deploy_request(context, scope, app, body)
     run = await starter.plan(request)
     found: Plan = await runs.result(run.workflow_id, run.run_id, Plan)
     return found
@@ -93,10 +99,15 @@ async def plan_app(
     dependencies=[require("app.deploy", "app")],
 )
 async def deploy_app(
-    app: AppName, context: ContextDep, starter: StarterDep, response: Response, body: ChangeBody = ChangeBody()
+    app: AppName,
+    context: ContextDep,
+    starter: StarterDep,
+    scope: SecretScopeDep,
+    response: Response,
+    body: ChangeBody = ChangeBody(),
 ) -> RunAccepted:
     """Start a deployment."""
-    request, variables = await _build_deploy_request(context, app, body)
+    request, variables = await _build_deploy_request(context, scope, app, body)
     async with variables.store_secrets(context.secrets):
         return _with_location(response, await starter.change("DeployApp", request))
 
@@ -143,12 +154,17 @@ async def start_app(app: AppName, context: ContextDep, starter: StarterDep, resp
     dependencies=[require("app.deploy", "app")],
 )
 async def retry_app(
-    app: AppName, context: ContextDep, starter: StarterDep, response: Response, body: RetryBody = RetryBody()
+    app: AppName,
+    context: ContextDep,
+    starter: StarterDep,
+    scope: SecretScopeDep,
+    response: Response,
+    body: RetryBody = RetryBody(),
 ) -> RetryAccepted:
     """Repeat the last deployment request, optionally with different overrides. Healthy instances are kept."""
     state = await context.store.apps.get(app)
     validate_override_values(body.settings)
-    await check_secrets_exist(context.secrets, body.secrets.values())
+    body = body.model_copy(update={"secrets": await scope.require_all(body.secrets)})
     variables = await convert_variables(context.secrets, state, body)
     previous = await _find_request_to_retry(context.store, app)
     # With overrides there is always something to deploy, for example after `plan` failed and suggested one.
@@ -262,7 +278,7 @@ async def cancel_change(app: AppName, context: ContextDep, starter: StarterDep, 
 
 
 async def _build_deploy_request(
-    context: ApiContext, app: str, body: ChangeBody
+    context: ApiContext, scope: SecretScope, app: str, body: ChangeBody
 ) -> tuple[ChangeRequest, VariableOverrides]:
     """Validate a request to deploy or plan.
 
@@ -270,7 +286,7 @@ async def _build_deploy_request(
     """
     state = await context.store.apps.get(app)
     validate_override_values(body.settings)
-    await check_secrets_exist(context.secrets, body.secrets.values())
+    body = body.model_copy(update={"secrets": await scope.require_all(body.secrets)})
     if body.fetch and body.commit:
         raise InvalidInput("A commit cannot be combined with a fetch.", where="commit", hint="Set `fetch` to false.")
     variables = await convert_variables(context.secrets, state, body)

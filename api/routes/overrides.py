@@ -6,11 +6,12 @@ from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import require
 from api.schemas.requests import OverridesPatch
-from api.validation.reference_checks import check_secrets_exist
+from api.secret_scope import SecretScopeDep
 from iarnet.analysis.overrides import validate_override_values
 from iarnet.errors import NotFound
 from iarnet.models.app import AppOverrides
 from iarnet.models.base import AppName
+from iarnet.secrets.base import split_secret_name
 
 router = APIRouter(prefix="/api/v1/apps/{app}/settings", tags=["settings"], responses=error_responses(NotFound))
 
@@ -18,25 +19,33 @@ router = APIRouter(prefix="/api/v1/apps/{app}/settings", tags=["settings"], resp
 @router.get("", operation_id="getSettings", summary="Get overrides", dependencies=[require("app.configure", "app")])
 async def get_overrides(app: AppName, context: ContextDep) -> AppOverrides:
     """Return an application's overrides. Secrets appear by name only."""
-    return (await context.store.apps.get(app)).settings
+    return _with_given_names((await context.store.apps.get(app)).settings)
 
 
 @router.patch(
     "", operation_id="patchSettings", summary="Update overrides", dependencies=[require("app.configure", "app")]
 )
-async def patch_overrides(app: AppName, patch: OverridesPatch, context: ContextDep) -> AppOverrides:
+async def patch_overrides(
+    app: AppName, patch: OverridesPatch, context: ContextDep, scope: SecretScopeDep
+) -> AppOverrides:
     """Merge overrides for the next deployment. Setting a key's value clears its secret, and vice versa."""
     old = (await context.store.apps.get(app)).settings
     validate_override_values({key: value for key, value in patch.values.items() if value})
-    await check_secrets_exist(context.secrets, patch.secrets.values())
+    secrets = await scope.require_all(patch.secrets)
     settings = AppOverrides(
         values=_merge(old.values, patch.values, patch.secrets),
-        secrets=_merge(old.secrets, patch.secrets, patch.values),
+        secrets=_merge(old.secrets, secrets, patch.values),
         observed={key: value for key, value in old.observed.items() if key not in patch.values},
         pending=old.pending,
     )
     await context.store.apps.set_overrides(app, settings)
-    return settings
+    return _with_given_names(settings)
+
+
+def _with_given_names(overrides: AppOverrides) -> AppOverrides:
+    """Return the overrides with the secret names that a request would use."""
+    secrets = {key: split_secret_name(stored)[1] for key, stored in overrides.secrets.items()}
+    return overrides.model_copy(update={"secrets": secrets})
 
 
 def _merge(old: dict[str, str], new: dict[str, str | None], other: dict[str, str | None]) -> dict[str, str]:

@@ -7,7 +7,7 @@ from pydantic import AfterValidator, Field
 
 from api.deps import ContextDep
 from api.errors import error_responses
-from api.permissions import require
+from api.permissions import PrincipalDep, ProjectDep, require
 from iarnet.errors import ImageUnavailable, InvalidInput, NotFound, ProviderError
 from iarnet.models.base import StrictBoolean, Value
 from iarnet.models.registry import RegistryCredential, validate_registry_host
@@ -46,9 +46,9 @@ class RegistryList(Value):
     responses=error_responses(),
     dependencies=[require("registry.read", "registry")],
 )
-async def list_registries(context: ContextDep) -> RegistryList:
-    """Return each registry that has a credential, with its username."""
-    usernames = await context.registries.credentials.list_usernames()
+async def list_registries(context: ContextDep, project: ProjectDep) -> RegistryList:
+    """Return each registry for which the project has a credential, with its username."""
+    usernames = await context.registries.credentials.list_usernames(project)
     return RegistryList(registries=[RegistryLogin(registry=host, username=name) for host, name in usernames.items()])
 
 
@@ -59,15 +59,21 @@ async def list_registries(context: ContextDep) -> RegistryList:
     responses=error_responses(NotFound, ProviderError),
     dependencies=[require("registry.manage", "registry")],
 )
-async def put_registry(registry: _Registry, body: RegistryLoginBody, context: ContextDep) -> RegistryLogin:
-    """Store a credential for pulls, base images, pushes and pull secrets. It replaces the registry's previous one."""
+async def put_registry(
+    registry: _Registry, body: RegistryLoginBody, context: ContextDep, principal: PrincipalDep, project: ProjectDep
+) -> RegistryLogin:
+    """Store a project's credential for pulls, base images and pull secrets, replacing its previous one.
+
+    The credentials of the project `default` also serve the node's pushes to `builds.registry`.
+    """
     credential = RegistryCredential(registry, body.username, body.password)
     if body.verify:
         try:
-            await context.registries.verify_credential(credential)
+            # A member of a project must not use the node to probe private hosts.
+            await context.registries.verify_credential(credential, trusted=principal.is_allowed("registry.manage"))
         except ImageUnavailable as error:
             raise InvalidInput(error.message, where=registry, hint=error.hint) from error
-    await context.registries.credentials.save(credential)
+    await context.registries.credentials.save(credential, project)
     return RegistryLogin(registry=registry, username=body.username)
 
 
@@ -79,6 +85,6 @@ async def put_registry(registry: _Registry, body: RegistryLoginBody, context: Co
     responses=error_responses(NotFound),
     dependencies=[require("registry.manage", "registry")],
 )
-async def delete_registry(registry: _Registry, context: ContextDep) -> None:
+async def delete_registry(registry: _Registry, context: ContextDep, project: ProjectDep) -> None:
     """Delete a credential. The pull secrets of existing pods keep it until those are replaced."""
-    await context.registries.credentials.delete(registry)
+    await context.registries.credentials.delete(registry, project)

@@ -7,11 +7,12 @@ from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import require
 from api.schemas.requests import SecretBody, SecretName
+from api.secret_scope import SecretScope, SecretScopeDep
 from api.views.secret_usage import find_outdated_apps, find_secret_references
 from iarnet.errors import Conflict, NotFound
 from iarnet.models.base import Value
+from iarnet.models.project import ProjectFilter
 from iarnet.models.variables import is_variable_secret
-from iarnet.registries.credentials import is_registry_secret
 
 router = APIRouter(prefix="/api/v1/secrets", tags=["secrets"])
 
@@ -36,10 +37,9 @@ class StoredSecret(Value):
     responses=error_responses(),
     dependencies=[require("secret.list", "secret")],
 )
-async def list_secrets(context: ContextDep) -> SecretNames:
-    """Return the names of all secrets, except those of secret variables and registries."""
-    names = await context.secrets.names()
-    return SecretNames(names=[name for name in names if not (is_variable_secret(name) or is_registry_secret(name))])
+async def list_secrets(scope: SecretScopeDep) -> SecretNames:
+    """Return the names of a project's secrets, except those of secret variables and registries."""
+    return SecretNames(names=[name for name in await scope.list_names() if not is_variable_secret(name)])
 
 
 @router.put(
@@ -49,11 +49,14 @@ async def list_secrets(context: ContextDep) -> SecretNames:
     responses=error_responses(NotFound),
     dependencies=[require("secret.write", "secret")],  # a name with a line break matches no route
 )
-async def put_secret(name: SecretName, body: SecretBody, context: ContextDep) -> StoredSecret:
+async def put_secret(name: SecretName, body: SecretBody, context: ContextDep, scope: SecretScopeDep) -> StoredSecret:
     """Create or overwrite a secret, and list the applications that need a deployment to get the new value."""
-    await context.secrets.put(name, body.value)
-    version = await context.secrets.get_version(name)
-    return StoredSecret(name=name, outdated_apps=await find_outdated_apps(context.store, name, version))
+    stored = await scope.resolve(name)
+    await context.secrets.put(stored, body.value)
+    version = await context.secrets.get_version(stored)
+    return StoredSecret(
+        name=name, outdated_apps=await find_outdated_apps(context.store, stored, version, _list_readable(scope))
+    )
 
 
 @router.delete(
@@ -64,15 +67,21 @@ async def put_secret(name: SecretName, body: SecretBody, context: ContextDep) ->
     responses=error_responses(NotFound, Conflict),
     dependencies=[require("secret.write", "secret")],
 )
-async def delete_secret(name: SecretName, context: ContextDep, force: bool = False) -> None:
+async def delete_secret(name: SecretName, context: ContextDep, scope: SecretScopeDep, force: bool = False) -> None:
     """Delete a secret; with `force`, even if it is in use."""
-    found = await context.secrets.names(name)
-    if name not in found:
+    stored = await scope.resolve(name)
+    if stored not in (found := await context.secrets.names(stored)):
         raise NotFound(f"Secret {name!r} not found.", where=name, hint="List secrets with `iarnet secrets ls`.")
     # The store deletes by prefix, which would silently remove nested secrets too.
-    if below := [other for other in found if other != name]:
-        raise Conflict(f"Other secrets are nested under {name!r}.", where=below[0], hint="Delete them first.")
-    if not force and (users := await find_secret_references(context.store, name)):
+    if len(found) > 1:
+        below = next((other for other in await scope.list_names() if other.startswith(f"{name}/")), name)
+        raise Conflict(f"Other secrets are nested under {name!r}.", where=below, hint="Delete them first.")
+    if not force and (users := await find_secret_references(context.store, stored, _list_readable(scope))):
         hint = f"Remove those references first, or run `iarnet secrets rm {name} --force`."
         raise Conflict(f"Secret {name!r} is used by {', '.join(users)}.", where=name, hint=hint)
-    await context.secrets.delete(name)
+    await context.secrets.delete(stored)
+
+
+def _list_readable(scope: SecretScope) -> ProjectFilter:
+    # An administrator can bind an application's secret in another project, which must not be named to its members.
+    return scope.principal.list_projects("secret.write")

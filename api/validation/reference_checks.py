@@ -1,25 +1,10 @@
-"""Checks that referenced secrets and components exist, so that a request fails before a workflow starts."""
+"""Checks that referenced components exist, so that a request fails before a workflow starts."""
 
 from collections.abc import Iterable
 
 from iarnet.errors import Conflict, NotFound
 from iarnet.models.app import Revision
 from iarnet.models.component import Component
-from iarnet.secrets.base import SecretStore, credential_secret_name
-
-
-async def check_secrets_exist(secrets: SecretStore, names: Iterable[str | None]) -> None:
-    """Raise `NotFound` if a named secret does not exist."""
-    for name in filter(None, names):
-        if name not in await secrets.names(name):
-            hint = f"Create it with `iarnet secrets set {name}`."
-            raise NotFound(f"Secret {name!r} not found.", where=name, hint=hint)
-
-
-async def check_credential_exists(secrets: SecretStore, credential: str | None) -> None:
-    """Raise `NotFound` if the secret of a Git credential does not exist."""
-    if credential:
-        await check_secrets_exist(secrets, [credential_secret_name(credential)])
 
 
 def check_component_exists(revision: Revision, component: str) -> None:

@@ -3,15 +3,18 @@
 from collections.abc import Iterable, Iterator
 
 from iarnet.models.app import App, Revision
+from iarnet.models.project import ProjectFilter, is_visible
 from iarnet.models.provider import ProviderRegistration
 from iarnet.models.task import ACTIVE_STATES, WAITING_STATES
+from iarnet.planning.task_lifecycle import list_task_secrets
+from iarnet.secrets.base import credential_secret_name, qualify_secret_name
 from iarnet.store.base import Store
 
 _MAX_NAMED_TASKS = 5
 
 
-async def find_secret_references(store: Store, secret: str) -> list[str]:
-    """Describe each reference to a secret, such as `shop/web as API_KEY`.
+async def find_secret_references(store: Store, secret: str, projects: ProjectFilter = None) -> list[str]:
+    """Describe each reference to a stored name in some projects, such as `shop/web as API_KEY`.
 
     This covers running revisions, pending overrides, Git credentials, provider registrations, unfinished tasks and
     task templates.
@@ -19,19 +22,22 @@ async def find_secret_references(store: Store, secret: str) -> list[str]:
     found = [
         f"{app.name}{user}"
         for app in await store.apps.list()
+        if is_visible(app.project, projects)
         for user in _app_references(app, await store.revisions.get(app.name, app.revision), secret)
     ]
     found += _provider_references(await store.providers.list_registrations(), secret)
-    return [*found, *await _find_task_references(store, secret)]
+    return [*found, *await _find_task_references(store, secret, projects)]
 
 
-async def find_outdated_apps(store: Store, secret: str, version: str | None) -> list[str]:
+async def find_outdated_apps(
+    store: Store, secret: str, version: str | None, projects: ProjectFilter = None
+) -> list[str]:
     """Return the applications that were deployed with another version of a secret.
 
     Stopped ones are omitted, because new instances always get the current value.
     """
     outdated = []
-    for app in await store.apps.list():
+    for app in (each for each in await store.apps.list() if is_visible(each.project, projects)):
         revision = None if app.status == "stopped" else await store.revisions.get(app.name, app.revision)
         if revision and any(
             secret in c.secret_names and revision.secret_versions.get(c.name, {}).get(secret) != version
@@ -49,7 +55,7 @@ def _app_references(app: App, revision: Revision | None, secret: str) -> Iterato
     for key in sorted(keys):
         user, _, name = key.split(".", 2)
         yield f"/{user} as {name}"
-    if app.git.credential and f"credentials/{app.git.credential.removeprefix('credentials/')}" == secret:
+    if app.git.credential and credential_secret_name(app.git.credential) == secret:
         yield " as its Git credential"
 
 
@@ -58,20 +64,20 @@ def _provider_references(registrations: Iterable[ProviderRegistration], secret: 
         yield from (f"provider {provider.id} as {key}" for key, name in provider.secrets.items() if name == secret)
 
 
-async def _find_task_references(store: Store, secret: str) -> list[str]:
-    unfinished = await store.tasks.list_tasks((*WAITING_STATES, *ACTIVE_STATES))
+async def _find_task_references(store: Store, secret: str, projects: ProjectFilter) -> list[str]:
+    unfinished = await store.tasks.list_tasks((*WAITING_STATES, *ACTIVE_STATES), projects=projects)
     tasks = [
         f"{task.kind} {task.id} as {key}"
         for task in unfinished
-        for key, name in task.spec.secrets.items()
+        for key, name in list_task_secrets(task).items()
         if name == secret
     ]
     if len(tasks) > _MAX_NAMED_TASKS:
         tasks[_MAX_NAMED_TASKS:] = [f"{len(tasks) - _MAX_NAMED_TASKS} more tasks"]
-    templates = await store.task_templates.list_templates()
+    templates = await store.task_templates.list_templates(projects)
     return tasks + [
         f"template {each.name} as {key}"
         for each in templates
         for key, name in each.spec.secrets.items()
-        if name == secret
+        if qualify_secret_name(each.project, name) == secret
     ]

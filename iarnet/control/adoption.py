@@ -1,7 +1,7 @@
 """Finding the applications of lost controllers, and taking control of one (decision 0110)."""
 
 import asyncio
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import suppress
 
 from pydantic import ValidationError
@@ -11,6 +11,7 @@ from iarnet.control.context import ControlContext
 from iarnet.control.exchange import RecordExchange
 from iarnet.control.records import open_record, sign_record, verify_record
 from iarnet.errors import AlreadyExists, Conflict, Forbidden, IarnetError, NotFound, StaleEpoch
+from iarnet.models.access import Resource
 from iarnet.models.app import AppEvent
 from iarnet.models.control import (
     LIST_RECORDS,
@@ -29,12 +30,19 @@ from iarnet.models.control import (
 from iarnet.models.deployment import Deployment
 from iarnet.models.network import LIVE_STATUSES
 from iarnet.models.peer_workloads import find_component_refusal
+from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.models.provider import ProviderHealth, ProviderInfo, ProviderState
 from iarnet.models.resources import ProviderLimits
 from iarnet.network.base import SealingCredentials
 from iarnet.providers.peer.candidates import describe_adopted_provider
 from iarnet.providers.peer.secrets import list_secret_names as list_spec_secrets
-from iarnet.secrets.base import app_secret_prefix, is_reserved_secret
+from iarnet.secrets.base import (
+    app_secret_prefix,
+    find_secret_app,
+    is_reserved_secret,
+    qualify_secret_name,
+    split_secret_name,
+)
 
 _CALL_TIMEOUT_S = 10.0
 _MAX_CONCURRENT_CALLS = 32
@@ -269,6 +277,7 @@ class AdoptionService:
                 where=reserved[0],
                 hint="Restore the controller, or deploy the application anew.",
             )
+        await self._require_project_secrets(app, names)
         known = self._context.table.find(claim.key)
         yielded = known is not None and known.role == "yielded"
         for name in sorted(names):
@@ -286,6 +295,18 @@ class AdoptionService:
             ):
                 await self._context.secrets.restore(name, secret.value, secret.version)
         return [name for name in names if not state.secrets.get(name)]
+
+    async def _require_project_secrets(self, app: str, names: Iterable[str]) -> None:
+        """Refuse secrets outside the project that the application joins. Renaming one would replace its instances."""
+        project = await self._context.store.projects.find_project(Resource(kind="app", name=app)) or DEFAULT_PROJECT
+        for stored in sorted(each for each in names if find_secret_app(each) is None):
+            owner, name = split_secret_name(stored)
+            if owner != project or qualify_secret_name(owner, name) != stored:
+                raise Conflict(
+                    f"{app} uses the secret {name} of the project {owner}, but would join the project {project}.",
+                    where=name,
+                    hint=f"Create that project here if necessary, and run `iarnet adopt {app} --project {owner}`.",
+                )
 
     def _describe_provider(
         self, provider: RecordedProvider, origin_id: str, own_id: str, known: list[ProviderInfo]

@@ -35,7 +35,9 @@ Action = Literal[
     "network.manage",
     "network.read",
     "node.impersonate",
+    "node.manage_secrets",
     "node.read",
+    "node.read_files",
     "node.read_logs",
     "payload.decode",
     "payload.encode",
@@ -73,6 +75,10 @@ administrators.
 `network.invite` creates join tokens, and an admin token hands out the key of the network's CA.
 
 `node.impersonate` registers a provider that acts as the node itself, with the service account of its pod.
+
+`node.manage_secrets` extends a request's secret names to the node's own secrets and those of every application.
+
+`node.read_files` allows a Git URL to name any repository on the node's machine, if `git.allow_file` is set.
 
 `node.read_logs` shows the node's own log, which mentions every application and task. It is meant for administrators.
 
@@ -127,6 +133,8 @@ ACTION_RULES: dict[Action, ActionRule] = {
     "network.manage": ActionRule("node", "administrator"),
     "network.read": ActionRule("node", "viewer"),
     "node.impersonate": ActionRule("node", "administrator"),
+    "node.manage_secrets": ActionRule("node", "administrator"),
+    "node.read_files": ActionRule("node", "administrator"),
     "node.read": ActionRule("node", "member"),
     "node.read_logs": ActionRule("node", "administrator"),
     "payload.decode": ActionRule("node", "administrator"),

@@ -20,6 +20,7 @@ import httpx
 
 from iarnet.errors import ImageUnavailable, InvalidUrl, ProviderError, SourceError
 from iarnet.models.image import can_execute, is_image_name
+from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.models.registry import (
     DOCKER_HUB,
     ImageDescription,
@@ -72,7 +73,7 @@ class RegistryClient:
         self._tls: ssl.SSLContext | None = None
 
     async def describe_image(
-        self, image: str, architecture: str, *, trusted: bool = False
+        self, image: str, architecture: str, *, trusted: bool = False, project: str = DEFAULT_PROJECT
     ) -> ImageDescription | None:
         """Describe an image, or return None if the registry has none for this architecture.
 
@@ -80,6 +81,7 @@ class RegistryClient:
             image: The image's name.
             architecture: Selects the image of a multi-platform index.
             trusted: The node's operator named the registry, not a repository, so it may refer to private hosts.
+            project: The project whose credential is used.
 
         Raises:
             ImageUnavailable: The registry refused the credential, or its response is invalid.
@@ -89,12 +91,20 @@ class RegistryClient:
         if not is_image_name(image):
             raise ImageUnavailable(f"{image!r} is not a valid image name.", where=image, hint="Check the name.")
         reference = parse_image_reference(image)
-        async with self._connect(reference.registry, await self.credentials.find(image), trusted=trusted) as session:
+        credential = await self.credentials.find(image, project)
+        async with self._connect(reference.registry, credential, trusted=trusted) as session:
             return await _describe_image(session, reference, architecture)
 
-    async def verify_credential(self, credential: RegistryCredential) -> None:
-        """Check that a registry accepts a credential. Raises as `describe_image`."""
-        async with self._connect(credential.registry, credential, trusted=True) as session:
+    async def can_pull(self, image: str, project: str) -> bool:
+        """Return whether a registry shows an image's manifest to a project. Raises as `describe_image`."""
+        reference = parse_image_reference(image)
+        credential = await self.credentials.find(image, project)
+        async with self._connect(reference.registry, credential, trusted=False) as session:
+            return await session.read_document(f"{reference.repository}/manifests", reference.version) is not None
+
+    async def verify_credential(self, credential: RegistryCredential, *, trusted: bool = True) -> None:
+        """Check that a registry accepts a credential. See `describe_image` for `trusted` and the errors."""
+        async with self._connect(credential.registry, credential, trusted=trusted) as session:
             response = await session.get("")
             if response.status in (401, 403):
                 raise session.create_denied_error()

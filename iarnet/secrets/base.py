@@ -5,15 +5,50 @@ from contextlib import AbstractContextManager
 from typing import Protocol
 
 from iarnet.models.component import EnvVar
+from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.models.variables import SECRET_REFERENCE, variable_secret_prefix
 
 REGISTRY_SECRET_PREFIX = "@registries"
-_RESERVED_PREFIXES = frozenset({REGISTRY_SECRET_PREFIX, "acme", "apps", "authority", "credentials", "leases", "tls"})
+PROJECT_SECRET_PREFIX = "@projects"
+# No name in a request may contain an `@`, so everything that starts with one is the node's too.
+_NODE_PREFIXES = frozenset({"acme", "authority", "leases", "tls"})
+_PROVIDER_PREFIX = "credentials/provider-"
 
 
-def is_reserved_secret(name: str, app: str) -> bool:
+def qualify_secret_name(project: str, name: str) -> str:
+    """Return the name under which a project's secret is stored.
+
+    The names of the default project stay as they are. So do those below `apps/`, which belong to the project of
+    their application.
+    """
+    is_unchanged = project == DEFAULT_PROJECT or find_secret_app(name) is not None
+    return name if is_unchanged else f"{PROJECT_SECRET_PREFIX}/{project}/{name}"
+
+
+def split_secret_name(stored: str) -> tuple[str, str]:
+    """Return the project and the name that `qualify_secret_name` maps to a stored name."""
+    prefix, _, rest = stored.partition("/")
+    project, _, name = rest.partition("/")
+    return (project, name) if prefix == PROJECT_SECRET_PREFIX else (DEFAULT_PROJECT, stored)
+
+
+def find_secret_app(name: str) -> str | None:
+    """Return the application of a name below `apps/`, "" for `apps` itself, and None for any other name."""
+    prefix, _, rest = name.partition("/")
+    return rest.partition("/")[0] if prefix == "apps" else None
+
+
+def is_node_secret(stored: str) -> bool:
+    """Return whether a stored name is one that a node keeps for itself, such as a key or a provider's credential."""
+    project, name = split_secret_name(stored)
+    is_reserved = name.partition("/")[0] in _NODE_PREFIXES or name.startswith(_PROVIDER_PREFIX)
+    return name.startswith("@") or (project == DEFAULT_PROJECT and is_reserved)
+
+
+def is_reserved_secret(stored: str, app: str) -> bool:
     """Return whether a node may use a secret of this name by itself, or for another application than `app`."""
-    return name.partition("/")[0] in _RESERVED_PREFIXES and not name.startswith(f"{app_secret_prefix(app)}/")
+    is_reserved = is_node_secret(stored) or split_secret_name(stored)[1].partition("/")[0] in ("apps", "credentials")
+    return is_reserved and not stored.startswith(f"{app_secret_prefix(app)}/")
 
 
 def app_secret_prefix(app: str) -> str:
@@ -28,16 +63,17 @@ def credential_secret_name(credential: str) -> str:
     """Return the name of the secret that holds a Git credential.
 
     `credential` may be given with or without the `credentials/` prefix. The result always has it, so it can never
-    name another application's password.
+    name another application's password. A credential of a project stays in that project.
     """
-    return f"credentials/{credential.removeprefix('credentials/')}"
+    project, name = split_secret_name(credential)
+    return qualify_secret_name(project, f"credentials/{name.removeprefix('credentials/')}")
 
 
 class SecretStore(Protocol):
     """A store of named secret values.
 
     Names have the form `apps/{app}/{component}/{name}` (generated), `apps/{app}/.env/{id}` (a secret variable) or
-    `credentials/{name}` (stored by a user).
+    `credentials/{name}` (stored by a user). See `qualify_secret_name` for the names of projects.
     """
 
     async def put(self, name: str, value: str) -> None:

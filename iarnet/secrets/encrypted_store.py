@@ -23,6 +23,7 @@ from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
 from iarnet.errors import InvalidConfig, InvalidInput, NotFound
 from iarnet.models.component import EnvVar
+from iarnet.secrets.base import split_secret_name
 
 _KEY_BYTES, _NONCE_BYTES, _FORMAT_VERSION = 32, 12, b"\x01"
 _RESTORED_FORMAT_VERSION = b"\x02"
@@ -117,8 +118,9 @@ class EncryptedSecretStore:
             return self._held[name]
         ciphertext = await self._rows.get(_storage_key(name))
         if ciphertext is None:
-            hint = f"Store it first: `iarnet secrets set {name}`."
-            raise NotFound(f"Secret {name!r} not found.", where=name, hint=hint)
+            _, given = split_secret_name(name)
+            hint = f"Store it first: `iarnet secrets set {given}`."
+            raise NotFound(f"Secret {given!r} not found.", where=given, hint=hint)
         value = self._decrypt(name, ciphertext)
         self._register_for_redaction(value)
         return value

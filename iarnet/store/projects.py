@@ -8,11 +8,14 @@ from sqlalchemy import Column, Connection, Select, bindparam, select, update
 from iarnet.errors import AlreadyExists, Conflict
 from iarnet.models.access import Resource, ResourceKind
 from iarnet.models.project import DEFAULT_PROJECT, Project, ProjectFilter, project_not_found_error
+from iarnet.models.task_template import build_template_key
+from iarnet.secrets.base import REGISTRY_SECRET_PREFIX, qualify_secret_name
 from iarnet.store import tables
 from iarnet.store.app_names import claim_app_name, filter_by_project, is_name_in_use, release_app_name
 from iarnet.store.base import Clock
 from iarnet.store.database import Database
 from iarnet.store.metering import retire_project_usage
+from iarnet.store.secrets import has_secret_prefix
 from iarnet.store.statements import delete_rows, select_rows
 
 _project = tables.projects.c
@@ -123,6 +126,7 @@ def _delete(connection: Connection, name: str) -> None:
     for description, column, command in _HOLDINGS:
         if held := connection.scalar(select(column).where(column.table.c.project == name).limit(1)):
             raise _not_empty_error(name, f"{description} {held}", command)
+    _require_no_secrets_or_templates(connection, name)
     for app in select_rows(connection, _NAMES, project=name).scalars().all():
         if is_name_in_use(connection, app):
             raise _not_empty_error(name, f"the application {app}, or its volumes or secrets", "iarnet ls")
@@ -130,6 +134,20 @@ def _delete(connection: Connection, name: str) -> None:
     retire_project_usage(connection, name)
     delete_rows(connection, tables.role_bindings, project=name)
     delete_rows(connection, tables.projects, name=name)
+
+
+def _require_no_secrets_or_templates(connection: Connection, project: str) -> None:
+    """Raise `Conflict` for what a later project of the same name would inherit. Their keys name the project."""
+    prefix = qualify_secret_name(project, "")
+    if stored := connection.scalar(select(tables.secrets.c.name).where(has_secret_prefix(prefix)).limit(1)):
+        kind, _, rest = (name := stored.removeprefix(prefix).rstrip("/")).partition("/")
+        if kind == REGISTRY_SECRET_PREFIX:
+            raise _not_empty_error(project, f"a credential for {rest.partition('/')[0]}", "iarnet registries ls")
+        raise _not_empty_error(project, f"the secret {name}", "iarnet secrets ls")
+    templates = tables.task_templates.c
+    query = select(templates.template).where(templates.name.startswith(build_template_key(project, "")))
+    if template := connection.scalar(query.limit(1)):
+        raise _not_empty_error(project, f"the task template {template.name}", "iarnet tasks templates ls")
 
 
 def _not_empty_error(project: str, held: str, command: str) -> Conflict:

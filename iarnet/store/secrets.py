@@ -28,15 +28,15 @@ class SqlSecretRepository:
 
     async def delete(self, prefix: str) -> None:
         """Delete the rows whose names start with `prefix`."""
-        statement = delete(secrets).where(_has_prefix(prefix))
+        statement = delete(secrets).where(has_secret_prefix(prefix))
         await self._database.write(lambda connection: connection.execute(statement))
 
     async def list_names(self, prefix: str = "") -> list[str]:
         """Read the names that start with `prefix`, in order."""
-        query = select(secrets.c.name).where(_has_prefix(prefix)).order_by(secrets.c.name)
+        query = select(secrets.c.name).where(has_secret_prefix(prefix)).order_by(secrets.c.name)
         return await self._database.read(lambda connection: list(connection.scalars(query)))
 
 
-def _has_prefix(prefix: str) -> ColumnElement[bool]:
+def has_secret_prefix(prefix: str) -> ColumnElement[bool]:
     """Match a prefix without LIKE, which ignores case on SQLite and treats `_` as a wildcard."""
     return func.substr(secrets.c.name, 1, len(prefix)) == prefix

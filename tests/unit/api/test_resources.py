@@ -9,7 +9,6 @@ from fastapi import FastAPI
 from temporalio.client import Client
 
 from api.context import ApiContext
-from api.validation.reference_checks import check_credential_exists
 from iarnet.models.activity_io import BeginChangeInput
 from iarnet.models.app import AppOverrides
 from iarnet.models.component import EnvVar
@@ -282,7 +281,7 @@ async def test_credential_is_looked_up_under_hinted_name(
         )
     assert [app.name for app in await shop.store.apps.list()] == ["shop"]
     await shop.secrets.put("credentials/gh", "token")
-    await check_credential_exists(shop.secrets, credential)
+    assert (await client.post(f"{V1}/analyses", json=new)).status_code == 200
 
 
 async def test_merges_and_removes_overrides(client: httpx.AsyncClient, shop: ApiContext) -> None:

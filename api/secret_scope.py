@@ -1,0 +1,97 @@
+"""The secret names of a request, resolved in its project (decision 0167)."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Annotated, TypeVar
+
+from fastapi import Depends
+
+from api.context import ApiContext
+from api.deps import ContextDep
+from api.permissions import PrincipalDep, ProjectDep
+from iarnet.errors import Forbidden, NotFound
+from iarnet.models.access import Principal
+from iarnet.models.project import DEFAULT_PROJECT
+from iarnet.secrets.base import (
+    credential_secret_name,
+    find_secret_app,
+    is_node_secret,
+    qualify_secret_name,
+    split_secret_name,
+)
+
+_Name = TypeVar("_Name", str, str | None)
+
+
+@dataclass(frozen=True)
+class SecretScope:
+    """The secrets that a principal can name in a project. Every secret name in a request passes through here."""
+
+    context: ApiContext
+    principal: Principal
+    project: str
+
+    async def resolve(self, name: str) -> str:
+        """Return the stored name of a secret, which need not exist.
+
+        Raises:
+            Forbidden: The name is the node's, or is below an application that the project does not have.
+        """
+        stored = qualify_secret_name(self.project, name)
+        if self._is_administrator or (await self._find_projects([stored]))[stored] == self.project:
+            return stored
+        raise Forbidden(
+            f"The secret name {name!r} is reserved, and using it needs the permission node.manage_secrets.",
+            where=name,
+            hint="Choose another name. Below `apps/`, name an application of this project.",
+        )
+
+    async def require(self, name: str) -> str:
+        """Return the stored name of an existing secret. Raises `NotFound`, or as `resolve`."""
+        if (stored := await self.resolve(name)) not in await self.context.secrets.names(stored):
+            hint = f"Create it with `iarnet secrets set {name}`."
+            raise NotFound(f"Secret {name!r} not found.", where=name, hint=hint)
+        return stored
+
+    async def require_all(self, names: Mapping[str, _Name]) -> dict[str, _Name]:
+        """Return overrides with the stored name of each secret. Raises as `require`."""
+        return {key: await self.require(name) if name else name for key, name in names.items()}
+
+    async def require_credential(self, credential: str | None) -> str | None:
+        """Return a Git credential as a `GitSource` names it. Raises as `require`."""
+        if not credential:
+            return credential
+        stored = await self.require(credential_secret_name(credential))
+        return credential if self.project == DEFAULT_PROJECT else stored
+
+    async def list_names(self) -> list[str]:
+        """Return the project's secret names, sorted. In the default project, an administrator gets the node's too."""
+        owners = {self.project, *([None] if self._is_administrator and self.project == DEFAULT_PROJECT else [])}
+        found = await self._find_projects(await self.context.secrets.names())
+        names = (split_secret_name(stored)[1] for stored, project in found.items() if project in owners)
+        return sorted(name for name in names if not name.startswith("@"))
+
+    @property
+    def _is_administrator(self) -> bool:
+        return self.principal.is_allowed("node.manage_secrets")
+
+    async def _find_projects(self, names: list[str]) -> dict[str, str | None]:
+        """Return the project of each stored name, or None if it is the node's."""
+        store = self.context.store
+        apps = await store.projects.map_app_names() if any(map(find_secret_app, names)) else {}
+        of_providers = {name for each in await store.providers.list_registrations() for name in each.secrets.values()}
+
+        def find(stored: str) -> str | None:
+            if is_node_secret(stored) or stored in of_providers:
+                return None
+            app = find_secret_app(stored)
+            return split_secret_name(stored)[0] if app is None else apps.get(app)
+
+        return {stored: find(stored) for stored in names}
+
+
+async def _get_secret_scope(context: ContextDep, principal: PrincipalDep, project: ProjectDep) -> SecretScope:
+    return SecretScope(context, principal, project)
+
+
+SecretScopeDep = Annotated[SecretScope, Depends(_get_secret_scope)]
