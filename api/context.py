@@ -6,6 +6,7 @@ This module does not import FastAPI, because the process builds the context befo
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass, field
 from datetime import datetime
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 from temporalio.client import Client
@@ -60,6 +61,7 @@ class ApiContext:
         authority: Returns the internal CA's certificate as PEM.
         temporal_ui: Base URL of the Temporal web UI, or empty.
         allowed_hosts: Accepted `Host` names besides loopback, including the listen host.
+        shared_git_directory: The setting `git.shared_directory`.
         host: Measures the machine that this process runs on.
         log: The newest entries of this process's log.
         volume_sizes: Bytes by application, volume key and provider; None if the provider did not report them.
@@ -98,6 +100,7 @@ class ApiContext:
     temporal_ui: str = ""
     task_queue: str = "iarnet"
     allowed_hosts: tuple[str, ...] = ()
+    shared_git_directory: Path | None = None
     region: str = "default"
     datacenter: str = "dc1"
     configured_policy: PolicyName = "default"

@@ -724,6 +724,7 @@ def _create_api_context(
         authority=adapters.issuers.get_ca_certificate,
         temporal_ui=connected.ui,
         allowed_hosts=(*settings.allowed_hosts, settings.api_address.host),
+        shared_git_directory=settings.git.shared_directory,
         region=settings.agent.region,
         datacenter=settings.agent.datacenter,
         configured_policy=settings.scheduler.policy,

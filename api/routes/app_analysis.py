@@ -11,7 +11,7 @@ from api.permissions import require
 from api.runs.starter import RunAccepted
 from api.schemas.analysis import AnalysisDocument
 from api.schemas.requests import ImportBody, VariablesBody, build_git_source
-from api.validation.reference_checks import check_credential_exists
+from api.secret_scope import SecretScopeDep
 from api.variables import convert_variables
 from api.views.apps import find_latest_analysis
 from iarnet.analysis.json_output import analysis_to_json
@@ -33,15 +33,20 @@ router = APIRouter(prefix="/api/v1/apps/{app}", tags=["analysis"])
     dependencies=[require("app.deploy", "app")],
 )
 async def import_app(
-    app: AppName, context: ContextDep, starter: StarterDep, response: Response, body: ImportBody = ImportBody()
+    app: AppName,
+    context: ContextDep,
+    starter: StarterDep,
+    scope: SecretScopeDep,
+    response: Response,
+    body: ImportBody = ImportBody(),
 ) -> RunAccepted:
     """Start fetching the repository, optionally with a different ref or credential."""
     git = (await context.store.apps.get(app)).git
-    await check_credential_exists(context.secrets, body.credential)
+    credential = await scope.require_credential(body.credential)
     requested = build_git_source(
         git.url,
         git.ref if body.ref is None else body.ref,
-        git.credential if body.credential is None else body.credential,
+        credential or git.credential,
         git.subdir,
     )
     run = await starter.import_app(ImportRequest(app=app, git=requested if requested != git else None), requested.ref)

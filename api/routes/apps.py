@@ -10,8 +10,9 @@ from api.deps import ContextDep, StarterDep
 from api.errors import error_responses
 from api.permissions import PrincipalDep, require
 from api.runs.starter import RUN_EXAMPLE, RunAccepted, WorkflowStarter
-from api.schemas.requests import MAX_ID, AppPatch, CreateAppBody, PlainText, build_git_source, derive_name
-from api.validation.reference_checks import check_credential_exists
+from api.schemas.requests import MAX_ID, AppPatch, CreateAppBody, PlainText, derive_name
+from api.secret_scope import SecretScopeDep
+from api.validation.git_sources import resolve_git_source
 from api.views.app_list import AppList, AppOrder, load_app_list
 from api.views.apps import AppView, ComponentView, load_app_view
 from api.views.traffic_stats import add_traffic_stats, fetch_component_traffic, load_app_view_with_traffic
@@ -78,11 +79,10 @@ async def list_apps(
     dependencies=[require("app.create", "app")],
 )
 async def create_app(
-    body: CreateAppBody, context: ContextDep, starter: StarterDep, response: Response
+    body: CreateAppBody, context: ContextDep, scope: SecretScopeDep, starter: StarterDep, response: Response
 ) -> AppAccepted:
     """Create an application from a Git repository and start its import."""
-    git = build_git_source(body.url, body.ref, body.credential, body.subdir)
-    await check_credential_exists(context.secrets, body.credential)
+    git = await resolve_git_source(scope, body.url, body.ref, body.credential, body.subdir)
     app, run = await create_and_import_app(
         context.store, starter, body.name or derive_name("", body.url), git, body.title, description=body.description
     )

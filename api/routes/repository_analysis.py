@@ -10,8 +10,9 @@ from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import require
 from api.schemas.analysis import AnalysisDocument
-from api.schemas.requests import PlainText, SecretName, VariablesBody, build_git_source
-from api.validation.reference_checks import check_credential_exists
+from api.schemas.requests import PlainText, SecretName, VariablesBody
+from api.secret_scope import SecretScopeDep
+from api.validation.git_sources import resolve_git_source
 from api.variables import split_variables
 from iarnet.analysis.json_output import analysis_to_json
 from iarnet.errors import (
@@ -60,10 +61,9 @@ class RefsBody(Value):
     ),
     dependencies=[require("analysis.run", "node")],
 )
-async def list_refs(body: RefsBody, context: ContextDep) -> RemoteRefs:
+async def list_refs(body: RefsBody, context: ContextDep, scope: SecretScopeDep) -> RemoteRefs:
     """Return the branches and tags of a repository, under the same URL and credential rules as an import."""
-    git = build_git_source(body.url, "", body.credential)
-    await check_credential_exists(context.secrets, body.credential)
+    git = await resolve_git_source(scope, body.url, "", body.credential)
     if context.list_refs is None:
         raise PrerequisiteMissing("This process has no access to Git.", hint="Send the request to a node.")
     return await context.list_refs(git)
@@ -80,10 +80,9 @@ async def list_refs(body: RefsBody, context: ContextDep) -> RemoteRefs:
     ),
     dependencies=[require("analysis.run", "node")],
 )
-async def analyze_repository(body: AnalysisBody, context: ContextDep) -> JSONResponse:
+async def analyze_repository(body: AnalysisBody, context: ContextDep, scope: SecretScopeDep) -> JSONResponse:
     """Detect a repository's components and return the analysis directly. Nothing is stored."""
-    git = build_git_source(body.url, body.ref, body.credential, body.subdir)
-    await check_credential_exists(context.secrets, body.credential)
+    git = await resolve_git_source(scope, body.url, body.ref, body.credential, body.subdir)
     plain, secret = split_variables(body)
     variables = {**plain, **create_placeholder_references(secret)}
     try:

@@ -422,6 +422,9 @@ class GitSettings(Value):
     """Restrictions and options for fetching repositories."""
 
     allow_file: bool = Field(default=False, description="allow local repositories (`file://`)")
+    shared_directory: Path | None = Field(
+        default=None, description="the local repositories that anyone may deploy; others need `node.read_files`"
+    )
     allow_http: bool = Field(default=False, description="allow unencrypted `http://` URLs")
     allow_private_hosts: bool = Field(default=False, description="allow hosts in private and loopback networks")
     max_bytes: SizeBytes = Field(default=GIB, gt=0, description="maximum repository size")

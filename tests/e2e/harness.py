@@ -96,6 +96,7 @@ class NodeProcess:
             "IARNET_DOCKER__HOST": self.docker_url,
             "IARNET_DOCKER__PUBLISH_PORTS": f"{first}-{first + 20}",
             "IARNET_GIT__ALLOW_FILE": "true",
+            "IARNET_GIT__SHARED_DIRECTORY": "/",
             "IARNET_TASKS__PROCESS__ENABLED": "false",
             "IARNET_TASKS__VM__ENABLED": "false",
             "NO_COLOR": "1",

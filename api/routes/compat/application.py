@@ -13,7 +13,9 @@ from api.routes.apps import create_and_import_app, start_app_deletion
 from api.routes.logs import read_log_tail
 from api.runs.starter import RunAccepted
 from api.schemas import compat
-from api.schemas.requests import build_git_source, derive_name
+from api.schemas.requests import derive_name
+from api.secret_scope import SecretScopeDep
+from api.validation.git_sources import resolve_git_source
 from api.validation.reference_checks import check_components_exist
 from api.views.apps import load_app_view, load_app_views
 from api.views.traffic_stats import load_app_view_with_traffic
@@ -61,10 +63,10 @@ async def list_apps(context: ContextDep) -> compat.CompatAppList:
     dependencies=[require("app.create", "app")],
 )
 async def create_app(
-    body: compat.CompatAppBody, context: ContextDep, starter: StarterDep, response: Response
+    body: compat.CompatAppBody, context: ContextDep, scope: SecretScopeDep, starter: StarterDep, response: Response
 ) -> compat.CompatAppCreated:
     """Create an application and start importing its repository."""
-    git = build_git_source(body.git_url, body.branch)
+    git = await resolve_git_source(scope, body.git_url, body.branch)
     app, run = await create_and_import_app(
         context.store, starter, derive_name(body.name, body.git_url), git, body.name
     )
