@@ -49,6 +49,8 @@ _PATH_PARAMETERS: dict[ResourceKind, str] = {
     "secret": "name",
     "task": "task_id",
 }
+# Claims and allocations are rows of the same queue.
+_TASK_PARAMETERS = ("task_id", "claim_id", "allocation_id")
 _APP_WORKFLOW_ID_PREFIXES = ("adopt", "analyze", "change", "import", "plan", "select", "watch")
 _CHECKS_KEY = "iarnet.checks"
 _SELECTION_HELP = "The project to act in or to list. The header `X-IARNet-Project` has the same effect."
@@ -133,7 +135,8 @@ class Requirement:
 
     async def __call__(self, connection: HTTPConnection, principal: PrincipalDep) -> None:
         """Authorize the request. Raises `Forbidden`, or `NotFound` for a resource in a foreign project."""
-        name = connection.path_params.get(_PATH_PARAMETERS.get(self.kind, ""), "")
+        keys = _TASK_PARAMETERS if self.kind == "task" else (_PATH_PARAMETERS.get(self.kind, ""),)
+        name = next((connection.path_params[key] for key in keys if key in connection.path_params), "")
         resource = Resource(kind=self.kind, name=name)
         if name and (self.kind in OWNED_KINDS or self.kind == "run"):
             await authorize_resource(connection, self.action, resource)

@@ -9,7 +9,7 @@ from fastapi import APIRouter, Body, Query, Response
 from api.context import ApiContext
 from api.deps import ContextDep
 from api.errors import error_responses
-from api.permissions import PrincipalDep, require
+from api.permissions import PrincipalDep, ProjectDep, VisibleProjectsDep, require
 from api.routes.tasks import TasksDep
 from api.schemas.allocations import (
     AllocationList,
@@ -48,6 +48,7 @@ async def request_allocation(
     context: ContextDep,
     tasks: TasksDep,
     principal: PrincipalDep,
+    project: ProjectDep,
     response: Response,
 ) -> ResourceAllocation:
     """Queue a request for capacity. One that can never fit is refused."""
@@ -58,7 +59,7 @@ async def request_allocation(
         duration_s=body.duration_secs,
         waiting_since=context.clock(),
     )
-    row = await tasks.submit_allocation(body.to_spec(), terms, principal.name)
+    row = await tasks.submit_allocation(body.to_spec(), terms, principal.name, project)
     response.headers["Location"] = f"{router.prefix}/{row.id}"
     return (await _describe(context, [row]))[0]
 
@@ -72,12 +73,14 @@ async def request_allocation(
 )
 async def list_allocations(
     context: ContextDep,
+    projects: VisibleProjectsDep,
     ended: Annotated[bool, Query(description="Include the allocations that have ended.")] = True,
     limit: Annotated[int, Query(ge=1, le=1000)] = 100,
     before: Annotated[TaskId | None, Query(description="Only allocations that are older than this one.")] = None,
 ) -> AllocationList:
     """Return allocations, newest first. Those that have ended are kept for `tasks.retention`."""
-    rows = await context.store.tasks.list_tasks(() if ended else _UNFINISHED, limit + 1, before, kind="allocation")
+    states = () if ended else _UNFINISHED
+    rows = await context.store.tasks.list_tasks(states, limit + 1, before, kind="allocation", projects=projects)
     found = await _describe(context, rows[:limit])
     return AllocationList(allocations=found, next=rows[limit - 1].id if len(rows) > limit else None)
 

@@ -5,7 +5,7 @@ from typing import Annotated
 from fastapi import APIRouter, Body, Depends, Query
 
 from api.errors import error_responses
-from api.permissions import PrincipalDep, require
+from api.permissions import PrincipalDep, ProjectDep, VisibleProjectsDep, require
 from api.routes.tasks import TasksDep
 from iarnet.errors import AlreadyExists, Conflict, InsufficientCapacity, NotFound, PortTaken
 from iarnet.models.base import Value
@@ -50,10 +50,13 @@ ClaimsDep = Annotated[ClaimService, Depends(_get_claim_service)]
     dependencies=[require("task.run", "task")],
 )
 async def create_claim(
-    submission: Annotated[ClaimSubmission, Body(examples=[_EXAMPLE])], claims: ClaimsDep, principal: PrincipalDep
+    submission: Annotated[ClaimSubmission, Body(examples=[_EXAMPLE])],
+    claims: ClaimsDep,
+    principal: PrincipalDep,
+    project: ProjectDep,
 ) -> Claim:
     """Queue a container that is kept running until it is released. One that can never fit is refused."""
-    return await claims.create(submission.spec, principal.name, submission.idempotency_key)
+    return await claims.create(submission.spec, principal.name, submission.idempotency_key, project=project)
 
 
 @router.get(
@@ -61,11 +64,12 @@ async def create_claim(
 )
 async def list_claims(
     claims: ClaimsDep,
+    projects: VisibleProjectsDep,
     finished: Annotated[bool | None, Query(description="Only claims that are, or are not, in a final phase.")] = None,
     limit: Annotated[int, Query(ge=1, le=MAX_LISTED_CLAIMS)] = MAX_LISTED_CLAIMS,
 ) -> ClaimList:
     """Return claims, newest first. Their change notices have the kind `task`."""
-    return ClaimList(claims=await claims.list_claims(limit, is_finished=finished))
+    return ClaimList(claims=await claims.list_claims(limit, is_finished=finished, projects=projects))
 
 
 @router.get(

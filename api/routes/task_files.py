@@ -11,7 +11,7 @@ from pydantic import Field
 from starlette.requests import ClientDisconnect
 
 from api.errors import error_responses
-from api.permissions import require
+from api.permissions import ProjectDep, VisibleProjectsDep, require
 from api.routes.tasks import TasksDep
 from iarnet.errors import Conflict, InsufficientCapacity, InvalidInput, NotFound
 from iarnet.models.base import Value
@@ -53,7 +53,7 @@ class TaskFileLimits(Value):
     responses=error_responses(Conflict),
     dependencies=[require("task.read", "task")],
 )
-async def get_task_file_limits(tasks: TasksDep) -> TaskFileLimits:
+async def get_task_file_limits(tasks: TasksDep, _: VisibleProjectsDep) -> TaskFileLimits:
     """Return the limits, so that a client need not send what would be refused."""
     return TaskFileLimits(**tasks.policy.file_limits._asdict())
 
@@ -70,15 +70,16 @@ async def get_task_file_limits(tasks: TasksDep) -> TaskFileLimits:
 async def upload_task_input(
     request: Request,
     tasks: TasksDep,
+    project: ProjectDep,
     type: Annotated[FileType, Query(description="A directory is sent as an uncompressed tar archive.")] = "file",
     executable: Annotated[bool, Query(description="Make a single file executable.")] = False,
 ) -> TaskUpload:
-    """Store the body for use in the `inputs` of tasks. The same content always gets the same ID."""
+    """Store the body for use in the `inputs` of the project's tasks. There, the same content gets the same ID."""
     if executable and type != "file":
         hint = "Set the permissions in the archive."
         raise InvalidInput("`executable` applies only to a single file.", where="executable", hint=hint)
     try:
-        return await tasks.files.upload(request.stream(), type, is_executable=executable)
+        return await tasks.files.upload(request.stream(), type, is_executable=executable, project=project)
     except ClientDisconnect:
         raise InvalidInput("The upload was interrupted.", where="body", hint="Send it again.") from None
 

@@ -7,7 +7,7 @@ from fastapi import APIRouter, Body
 
 from api.deps import ContextDep
 from api.errors import error_responses
-from api.permissions import PrincipalDep, require
+from api.permissions import PrincipalDep, ProjectDep, VisibleProjectsDep, require
 from api.routes.tasks import authorize_specs
 from iarnet.errors import NotFound
 from iarnet.models.base import ComponentName, Value
@@ -41,12 +41,12 @@ class RenderTaskTemplateBody(Value):
     "",
     operation_id="listTaskTemplates",
     summary="List task templates",
-    responses=error_responses(),
+    responses=error_responses(NotFound),
     dependencies=_READ,
 )
-async def list_task_templates(context: ContextDep) -> TaskTemplateList:
-    """Return all templates, ordered by name."""
-    return TaskTemplateList(templates=await context.store.task_templates.list_templates())
+async def list_task_templates(context: ContextDep, projects: VisibleProjectsDep) -> TaskTemplateList:
+    """Return the templates, ordered by name."""
+    return TaskTemplateList(templates=await context.store.task_templates.list_templates(projects))
 
 
 @router.get(
@@ -56,9 +56,9 @@ async def list_task_templates(context: ContextDep) -> TaskTemplateList:
     responses=error_responses(NotFound),
     dependencies=_READ,
 )
-async def get_task_template(template: ComponentName, context: ContextDep) -> TaskTemplate:
+async def get_task_template(template: ComponentName, context: ContextDep, project: ProjectDep) -> TaskTemplate:
     """Return a template with its parameters."""
-    return await context.store.task_templates.get(template)
+    return await context.store.task_templates.get(template, project)
 
 
 @router.put(
@@ -73,13 +73,14 @@ async def put_task_template(
     body: Annotated[TaskTemplateDefinition, Body(examples=[_EXAMPLE])],
     context: ContextDep,
     principal: PrincipalDep,
+    project: ProjectDep,
 ) -> TaskTemplate:
     """Create or replace a template. If the old or the new one is a process, this needs `task.run_process`."""
-    authorize_specs(principal, [body.spec])
+    authorize_specs(principal, [body.spec], project)
     with suppress(NotFound):
-        authorize_specs(principal, [(await context.store.task_templates.get(template)).spec])
+        authorize_specs(principal, [(await context.store.task_templates.get(template, project)).spec], project)
     fields = dict(body) | {"parameters": body.list_parameters()}
-    stored = TaskTemplate(name=template, actor=principal.name, updated_at=context.clock(), **fields)
+    stored = TaskTemplate(name=template, project=project, actor=principal.name, updated_at=context.clock(), **fields)
     await context.store.task_templates.put(stored)
     return stored
 
@@ -92,10 +93,12 @@ async def put_task_template(
     responses=error_responses(NotFound),
     dependencies=_WRITE,
 )
-async def delete_task_template(template: ComponentName, context: ContextDep, principal: PrincipalDep) -> None:
+async def delete_task_template(
+    template: ComponentName, context: ContextDep, principal: PrincipalDep, project: ProjectDep
+) -> None:
     """Delete a template. Tasks that were made from it are not affected."""
-    authorize_specs(principal, [(await context.store.task_templates.get(template)).spec])
-    await context.store.task_templates.delete(template)
+    authorize_specs(principal, [(await context.store.task_templates.get(template, project)).spec], project)
+    await context.store.task_templates.delete(template, project)
 
 
 @router.post(
@@ -109,6 +112,7 @@ async def render_task_template(
     template: ComponentName,
     body: Annotated[RenderTaskTemplateBody, Body(examples=[{"parameters": {"who": "IARNet"}}])],
     context: ContextDep,
+    project: ProjectDep,
 ) -> TaskSpec:
     """Return the template's spec with its placeholders replaced, ready to be submitted. Nothing runs."""
-    return (await context.store.task_templates.get(template)).render(body.parameters)
+    return (await context.store.task_templates.get(template, project)).render(body.parameters)

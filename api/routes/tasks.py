@@ -10,12 +10,13 @@ from fastapi.sse import ServerSentEvent
 from api.access import authorize
 from api.deps import ContextDep
 from api.errors import error_responses
-from api.permissions import PrincipalDep, require
+from api.permissions import PrincipalDep, ProjectDep, VisibleProjectsDep, require
 from api.schemas.requests import PlainText
 from api.streaming.sse import sse_openapi_responses, sse_response
 from iarnet.errors import AlreadyExists, Conflict, DependencyCycle, InsufficientCapacity, InvalidInput, NotFound
 from iarnet.models.access import Principal, Resource
 from iarnet.models.base import Value
+from iarnet.models.project import is_visible
 from iarnet.models.task import MAX_LOG_PAGE_LINES, Task, TaskId, TaskLogLine, TaskSpec, TaskState, TaskSubmission
 from iarnet.placement.task_queue import order_queue
 from iarnet.tasks.service import TaskService
@@ -35,7 +36,7 @@ class TaskList(Value):
 
 
 class TaskPage(TaskList):
-    """A page of tasks. `counts` covers all tasks, by state. Pass `next` as `before` to get the next page."""
+    """A page of tasks. `counts` covers all pages, by state. Pass `next` as `before` to get the next page."""
 
     counts: dict[str, int]
     next: str | None = None
@@ -63,10 +64,10 @@ async def _get_task_service(context: ContextDep) -> TaskService:
 TasksDep = Annotated[TaskService, Depends(_get_task_service)]
 
 
-def authorize_specs(principal: Principal, specs: Iterable[TaskSpec]) -> None:
-    """Raise `Forbidden` if any spec is a process, unless the principal may run programs on a host."""
+def authorize_specs(principal: Principal, specs: Iterable[TaskSpec], project: str | None = None) -> None:
+    """Raise `Forbidden` if any spec is a process, unless the principal may run a project's programs on a host."""
     if any(spec.type == "process" for spec in specs):
-        authorize(principal, "task.run_process", Resource(kind="task"))
+        authorize(principal, "task.run_process", Resource(kind="task", project=project))
 
 
 @router.post(
@@ -78,11 +79,14 @@ def authorize_specs(principal: Principal, specs: Iterable[TaskSpec]) -> None:
     dependencies=[require("task.run", "task")],
 )
 async def submit_tasks(
-    submission: Annotated[TaskSubmission, Body(examples=[_EXAMPLE])], tasks: TasksDep, principal: PrincipalDep
+    submission: Annotated[TaskSubmission, Body(examples=[_EXAMPLE])],
+    tasks: TasksDep,
+    principal: PrincipalDep,
+    project: ProjectDep,
 ) -> TaskList:
     """Queue tasks, all or none, and return one for each element of each array. One that can never fit is refused."""
-    authorize_specs(principal, submission.tasks)
-    return TaskList(tasks=await tasks.submit(submission, principal.name))
+    authorize_specs(principal, submission.tasks, project)
+    return TaskList(tasks=await tasks.submit(submission, principal.name, project))
 
 
 @router.get(
@@ -90,14 +94,16 @@ async def submit_tasks(
 )
 async def list_tasks(
     context: ContextDep,
+    projects: VisibleProjectsDep,
     state: Annotated[tuple[TaskState, ...], Query(description="Only tasks in one of these states.")] = (),
     limit: Annotated[int, Query(ge=1, le=1000)] = 100,
     before: Annotated[TaskId | None, Query(description="Only tasks that are older than this one.")] = None,
     search: Annotated[PlainText, Query(max_length=64, description="Only tasks whose ID or name contains this.")] = "",
 ) -> TaskPage:
     """Return tasks, newest first."""
-    found = await context.store.tasks.list_tasks(state, limit + 1, before, search.strip().lower(), kind="task")
-    counts = {str(name): count for name, count in (await context.store.tasks.count_states()).items()}
+    store, text = context.store.tasks, search.strip().lower()
+    found = await store.list_tasks(state, limit + 1, before, text, kind="task", projects=projects)
+    counts = {str(name): count for name, count in (await store.count_states("task", projects)).items()}
     return TaskPage(tasks=found[:limit], counts=counts, next=found[limit - 1].id if len(found) > limit else None)
 
 
@@ -108,14 +114,14 @@ async def list_tasks(
     responses=error_responses(Conflict),
     dependencies=_READ,
 )
-async def get_task_queue(context: ContextDep, tasks: TasksDep) -> TaskQueue:
-    """Return the tasks that wait. The `message` of each says why."""
+async def get_task_queue(context: ContextDep, tasks: TasksDep, projects: VisibleProjectsDep) -> TaskQueue:
+    """Return the tasks that wait. The `message` of each says why. `active` counts those of all projects."""
     store = context.store.tasks
     queued = (await store.list_tasks(["queued"], kind="task"))[::-1]
-    blocked = (await store.list_tasks(["blocked"], kind="task"))[::-1]
+    blocked = (await store.list_tasks(["blocked"], kind="task", projects=projects))[::-1]
     counts = await store.count_states()
     return TaskQueue(
-        tasks=[*order_queue(queued), *blocked],
+        tasks=[*(task for task in order_queue(queued) if is_visible(task.project, projects)), *blocked],
         active=counts.get("starting", 0) + counts.get("running", 0),
         max_concurrent=tasks.policy.max_concurrent,
     )

@@ -10,6 +10,7 @@ from iarnet.models.allocation import ALLOCATION_IMAGE, MAX_ALLOCATION_S
 from iarnet.models.base import STRICT_NUMBER, ComponentName, StrictBoolean, Timestamp, Value
 from iarnet.models.component import PlacementConstraints
 from iarnet.models.devices import DeviceCounts, DeviceGrant, DeviceNeeds, ModelName, is_grantable_amount
+from iarnet.models.project import ProjectName
 from iarnet.models.provider import ProviderInfo
 from iarnet.models.resources import MIB
 from iarnet.models.task import IdempotencyKey, Task, TaskError, TaskResources, TaskSpec
@@ -137,6 +138,7 @@ class ResourceAllocation(Value):
     """
 
     allocation_id: str
+    project: ProjectName
     request_id: str
     requester_id: str
     name: str | None
@@ -180,6 +182,7 @@ def describe_allocation(
     info = providers.get(attempt.provider_id) if attempt else None
     return ResourceAllocation(
         allocation_id=row.id,
+        project=row.project,
         request_id=terms.request_id,
         requester_id=row.actor,
         name=row.spec.name,

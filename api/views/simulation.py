@@ -19,7 +19,12 @@ from iarnet.models.simulation import Scenario, SimulatedWorkload, SimulationResu
 from iarnet.models.task import ACTIVE_STATES, WAITING_STATES, Task
 from iarnet.models.task_queue import QueueSnapshot
 from iarnet.models.workflow_io import ChangeRequest
-from iarnet.placement.affinity import list_component_names, remove_app_workloads
+from iarnet.placement.affinity import (
+    list_component_names,
+    qualify_terms,
+    remove_app_workloads,
+    select_project_workloads,
+)
 from iarnet.planning.failover import find_waiting_components, is_finished_job
 from iarnet.planning.node_selection import choose_controlling_node
 from iarnet.planning.resource_demands import placement_demand
@@ -111,7 +116,9 @@ async def _migrate_apps(
             ids = [*snapshot.states, *(() if snapshot.aliases else added)]
             states = snapshot.states | {id: providers.states[id] for id in ids if id in providers.states}
             leases = await context.store.ledger.list_leases(app=app.name)
-            migration = _Migration(snapshot.previous, replace(snapshot, states=states), leases, providers)
+            migration = _Migration(
+                snapshot.previous, replace(snapshot, states=states), leases, providers, app.project
+            )
             results += await migration.run(context)
     return results
 
@@ -124,6 +131,7 @@ class _Migration:
     snapshot: AppStateSnapshot
     leases: Sequence[Lease]
     providers: SimulatedProviders
+    project: str
 
     async def run(self, context: ApiContext) -> list[SimulatedWorkload]:
         """Place the running revision again, and return the replicas that move or wait."""
@@ -133,7 +141,7 @@ class _Migration:
         candidates, app = self._list_candidates(context), revision.app
         request = ChangeRequest(app=app, cause="migrate", avoid_providers=tuple(sorted(snapshot.unreachable)))
         architectures = await find_image_architectures(context.images, revision, candidates)
-        others = remove_app_workloads(self.providers.context, app)
+        others = remove_app_workloads(select_project_workloads(self.providers.context, self.project), app)
         waiting = find_waiting_components(revision, snapshot.actual, snapshot.volumes, snapshot.active, revision)
         reasons = {each.component: each.to_error().message for each in waiting}
         placement, failure = Placement(), ""
@@ -171,10 +179,11 @@ class _Migration:
         )
         if target is None:
             return replica.model_copy(update={"reason": obstacle})
+        names = qualify_terms(self.project, list_component_names(app, name))
         for lease in (each for each in self.leases if (each.instance, each.provider_id) == (instance.name, source)):
-            self.providers.release(lease, list_component_names(app, name))
+            self.providers.release(lease, names)
         if target in self.providers.states and not is_done:  # a job frees its capacity again
-            self.providers.reserve(target, placement_demand(component), list_component_names(app, name))
+            self.providers.reserve(target, placement_demand(component), names)
         is_lost = source not in self.snapshot.active
         reason = f"Provider {source} is lost." if is_lost else "It moves with the rest of its application."
         return replica.model_copy(update={"outcome": "moves", "target": target, "reason": reason})

@@ -12,6 +12,7 @@ from rich.table import Table
 from rich.text import Text
 
 from iarnet.errors import IarnetError
+from iarnet.models.project import DEFAULT_PROJECT
 
 _STATUS_STYLES = {
     "green": ("healthy", "completed", "kept", "succeeded", "running", "active", "alive", "ok", "ready"),
@@ -76,6 +77,15 @@ class ConsoleOutput:
     def print_table(self, columns: Sequence[str], rows: Iterable[Sequence[Any]]) -> None:
         """Print a table to stdout."""
         self.out.print(build_table(columns, rows))
+
+    def print_project_table(
+        self, columns: Sequence[str], rows: Iterable[Sequence[Any]], projects: Sequence[str]
+    ) -> None:
+        """Print a table with each row's project as its second column, unless all are in the default project."""
+        if set(projects) <= {DEFAULT_PROJECT}:
+            return self.print_table(columns, rows)
+        extended = ((row[0], project, *row[1:]) for row, project in zip(rows, projects, strict=True))
+        return self.print_table((columns[0], "project", *columns[1:]), extended)
 
     def print_error(self, error: IarnetError) -> None:
         """Print an error to stderr, with its code, location, hint and log tail."""

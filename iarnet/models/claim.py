@@ -7,6 +7,7 @@ from pydantic import Field, model_validator
 from iarnet.models.base import Timestamp, Value, WorkflowRequest
 from iarnet.models.claim_state import ClaimEnding, ClaimEndpoint, ClaimOptions
 from iarnet.models.devices import DeviceGrant
+from iarnet.models.project import DEFAULT_PROJECT, ProjectName
 from iarnet.models.task import IdempotencyKey, TaskAttempt, TaskError, TaskId, TaskSpec
 
 ClaimPhase = Literal["Pending", "Scheduled", "Running", "Terminating", "Failed", "Released"] | ClaimEnding
@@ -79,6 +80,7 @@ class Claim(Value):
     """A claim. `attempts` are its last ten containers, oldest first. `finished_at` is set in a final phase."""
 
     id: TaskId
+    project: ProjectName = DEFAULT_PROJECT
     actor: str
     spec: ClaimSpec
     status: ClaimStatus

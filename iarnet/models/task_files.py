@@ -1,11 +1,13 @@
 """The input and output files of tasks (decision 0144)."""
 
+import hashlib
 import re
 from typing import Annotated, Literal, NamedTuple, Self
 
 from pydantic import AfterValidator, Field, StringConstraints, model_validator
 
 from iarnet.models.base import ComponentName, StrictBoolean, Timestamp, Value
+from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.models.resources import MIB
 
 INPUT_DIR_VARIABLE = "IARNET_INPUT_DIR"
@@ -80,11 +82,12 @@ class TaskFile(Value):
 class FileSet(Value):
     """An upload, or the outputs of a task. Its content is that of its files, joined in their order.
 
-    `digest` is the SHA-256 of the list of files and the content. It is also the ID of an upload.
+    `digest` is the SHA-256 of the list of files and the content. See `build_upload_id`.
     """
 
     id: str
     digest: str
+    project: str = DEFAULT_PROJECT
     files: tuple[TaskFile, ...]
 
     @property
@@ -101,6 +104,13 @@ class TaskUpload(Value):
     size_bytes: int = Field(examples=[2048])
     file_count: int
     expires_at: Timestamp
+
+
+def build_upload_id(project: str, digest: str) -> str:
+    """Return the ID of an upload. Each project has its own copy, so an upload tells nothing about another's files."""
+    return (
+        digest if project == DEFAULT_PROJECT else hashlib.sha256(f"project {project} {digest}".encode()).hexdigest()
+    )
 
 
 def build_outputs_id(task_id: str) -> str:

@@ -8,6 +8,7 @@ from pydantic import Field, StringConstraints, ValidationError, model_validator
 
 from iarnet.errors import InvalidInput
 from iarnet.models.base import ComponentName, Timestamp, Value
+from iarnet.models.project import DEFAULT_PROJECT, ProjectName
 from iarnet.models.task import TaskSpec
 
 _NAME = r"[A-Za-z_][A-Za-z0-9_]{0,63}"
@@ -55,6 +56,7 @@ class TaskTemplate(TaskTemplateDefinition):
     """A stored template. Its `parameters` are complete, and `actor` stored this version."""
 
     name: ComponentName
+    project: ProjectName = DEFAULT_PROJECT
     actor: str
     updated_at: Timestamp
 
@@ -84,6 +86,11 @@ class TaskTemplate(TaskTemplateDefinition):
             return TaskSpec.model_validate(dict(self.spec) | {"command": command, "env": env})
         except ValidationError:
             raise too_long from None
+
+
+def build_template_key(project: str, name: str) -> str:
+    """Return a template's key in the store and in change notices: `PROJECT/NAME`, or `NAME` by default."""
+    return name if project == DEFAULT_PROJECT else f"{project}/{name}"
 
 
 def _list_placeholders(spec: TaskSpec) -> list[str]:

@@ -4,9 +4,31 @@ from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 
 from iarnet.models.placement import PlacementDemand
+from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.models.provider import ProviderInfo
 from iarnet.models.scheduler import FailureDomain, PlacementContext
 from iarnet.models.task import Task
+
+# No term in a request may contain a control character, so none can name a workload of another project.
+_PROJECT_SEPARATOR = "\x1f"
+
+
+def qualify_terms(project: str, terms: Iterable[str]) -> tuple[str, ...]:
+    """Return terms as the queue, which places the work of all projects together, tells them apart."""
+    is_default = project == DEFAULT_PROJECT
+    return tuple(term if is_default or "=" in term else f"{project}{_PROJECT_SEPARATOR}{term}" for term in terms)
+
+
+def select_project_workloads(context: PlacementContext, project: str) -> PlacementContext:
+    """Return the context with only the workloads of one project, under their own names."""
+    prefix = "" if project == DEFAULT_PROJECT else project
+    workloads = {
+        node: tuple(
+            name for owner, _, name in (each.rpartition(_PROJECT_SEPARATOR) for each in names) if owner == prefix
+        )
+        for node, names in context.workloads.items()
+    }
+    return context.model_copy(update={"workloads": workloads})
 
 
 def list_component_names(app: str, component: str) -> tuple[str, ...]:
@@ -16,7 +38,8 @@ def list_component_names(app: str, component: str) -> tuple[str, ...]:
 
 def list_task_names(task: Task) -> tuple[str, ...]:
     """Return the terms that match a task, and the name of its array if that is spread."""
-    return tuple(filter(None, (task.id, task.spec.name, build_array_name(task))))
+    names = qualify_terms(task.project, filter(None, (task.id, task.spec.name)))
+    return tuple(filter(None, (*names, build_array_name(task))))
 
 
 def build_array_name(task: Task) -> str:
@@ -34,10 +57,11 @@ def find_avoided_workload(demands: Sequence[PlacementDemand], neighbors: Mapping
     """Return why the demands must not share a node with its workloads or with each other, or None if they may."""
     for demand in (each for each in demands if each.replicas):
         for term in demand.constraints.anti_affinity:
+            name = term.rpartition(_PROJECT_SEPARATOR)[2]
             if neighbors.get(term):
-                return f"{demand.component} avoids {term}, which runs on the provider's node"
+                return f"{demand.component} avoids {name}, which runs on the provider's node"
             if sum(other.replicas for other in demands if term in other.names) > (term in demand.names):
-                return f"{demand.component} avoids {term}, so they need different nodes"
+                return f"{demand.component} avoids {name}, so they need different nodes"
     return None
 
 

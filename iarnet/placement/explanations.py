@@ -38,7 +38,7 @@ def explain_placements(snapshot: QueueSnapshot, decisions: Sequence[QueueDecisio
 
 def build_queued_demand(task: Task) -> PlacementDemand:
     """Return the demand with which the queue places a row."""
-    return build_task_demand(task.spec, build_array_name(task), task.claim)
+    return build_task_demand(task.spec, build_array_name(task), task.claim, task.project)
 
 
 class PassReplay:

@@ -10,12 +10,13 @@ from iarnet.models.claim_state import ClaimState
 from iarnet.models.lease import Lease
 from iarnet.models.placement import PlacementDemand, ProviderRejection
 from iarnet.models.pod_limits import find_user_refusal
+from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.models.provider import ProviderState
 from iarnet.models.quantity import format_milli_units, format_size
 from iarnet.models.resources import Capacity, Resources
 from iarnet.models.task import Task, TaskAttempt, TaskKind, TaskSpec
 from iarnet.models.task_queue import QueueSnapshot
-from iarnet.placement.affinity import build_array_name
+from iarnet.placement.affinity import build_array_name, qualify_terms
 from iarnet.placement.capacity import allocatable_resources, group_by_ledger
 from iarnet.placement.devices import describe_device_shortage, mark_used, release_devices
 from iarnet.placement.filters import find_provider_rejection
@@ -51,11 +52,17 @@ def order_queue(tasks: Sequence[Task]) -> list[Task]:
     return sorted(tasks, key=lambda task: -task.spec.priority)
 
 
-def build_task_demand(spec: TaskSpec, array: str = "", claim: ClaimState | None = None) -> PlacementDemand:
+def build_task_demand(
+    spec: TaskSpec, array: str = "", claim: ClaimState | None = None, project: str = DEFAULT_PROJECT
+) -> PlacementDemand:
     """Return the requirements of a task or a claim for placement. `array` is the result of `build_array_name`."""
+    constraints, names = spec.placement, qualify_terms(project, filter(None, [spec.name]))
+    if constraints.affinity or constraints.anti_affinity:
+        terms = {key: qualify_terms(project, getattr(constraints, key)) for key in ("affinity", "anti_affinity")}
+        constraints = constraints.model_copy(update=terms)
     return PlacementDemand(
         component="claim" if claim else "task",
-        names=tuple(filter(None, (spec.name, array))),
+        names=tuple(filter(None, (*names, array))),
         array=array,
         resources=spec.resources.to_resources(),
         devices=spec.devices,
@@ -66,7 +73,7 @@ def build_task_demand(spec: TaskSpec, array: str = "", claim: ClaimState | None 
         needs_port_forwarding=bool(claim and claim.options.ports),
         needs_task_files=spec.uses_files,
         needs_secrets=bool(spec.secrets),
-        constraints=spec.placement,
+        constraints=constraints,
         pod_refusal=refusal.describe() if (refusal := find_user_refusal(spec.user)) else "",
     )
 
@@ -135,9 +142,14 @@ class _QueuePlanner:
     def _get_demand(self, task: Task) -> tuple[PlacementDemand, str]:
         """Return a task's demand and its JSON. Equal specs share them, which also spares the placer a lookup."""
         array, claim = build_array_name(task), task.claim
-        key = (task.spec.model_dump_json(), array, claim is not None, bool(claim and claim.options.ports))
+        key = (
+            task.project + task.spec.model_dump_json(),
+            array,
+            claim is not None,
+            bool(claim and claim.options.ports),
+        )
         if key not in self._demands:
-            demand = build_task_demand(task.spec, array, claim)
+            demand = build_task_demand(task.spec, array, claim, task.project)
             self._demands[key] = demand, demand.model_dump_json()
         return self._demands[key]
 

@@ -7,6 +7,7 @@ from datetime import datetime, timedelta
 from iarnet.models.claim import CONTAINER_FIELDS, Claim, ClaimPhase, ClaimSpec, ClaimStatus
 from iarnet.models.claim_state import ClaimEnding, ClaimState
 from iarnet.models.devices import Device
+from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.models.provider import ProviderState
 from iarnet.models.quantity import format_uptime
 from iarnet.models.task import Task, TaskAttempt, TaskError, TaskSpec
@@ -25,10 +26,10 @@ IDLE_BYTES_PER_S = 256
 """Received and sent together. Typing in an SSH session exceeds it, and keepalives do not."""
 
 
-def build_claim_row(spec: ClaimSpec, key: str, actor: str, now: datetime) -> Task:
-    """Return the queued row of a new claim. Its ID is derived from `actor` and `key`."""
+def build_claim_row(spec: ClaimSpec, key: str, actor: str, now: datetime, project: str = DEFAULT_PROJECT) -> Task:
+    """Return the queued row of a new claim. Its ID is derived from `project`, `actor` and `key`."""
     # A task's idempotency key has no spaces, so a claim never gets the ID of a task.
-    (task,) = expand_submission([spec.container], f"claim {key}", actor, now)
+    (task,) = expand_submission([spec.container], f"claim {key}", actor, now, project)
     fingerprint = hashlib.sha256(spec.model_dump_json().encode()).hexdigest()
     claim = ClaimState(options=spec.options)
     return task.model_copy(update={"kind": "claim", "claim": claim, "fingerprint": fingerprint})
@@ -137,6 +138,7 @@ def describe_claim(task: Task, providers: Sequence[ProviderState]) -> Claim:
     container = TaskSpec(**{name: getattr(task.spec, name) for name in CONTAINER_FIELDS})
     return Claim(
         id=task.id,
+        project=task.project,
         actor=task.actor,
         spec=ClaimSpec(container=container, **dict(claim.options)),
         status=status,

@@ -8,6 +8,7 @@ from datetime import datetime
 from graphlib import CycleError, TopologicalSorter
 
 from iarnet.errors import DependencyCycle, InvalidInput
+from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.models.task import MAX_SUBMISSION_SIZE, Task, TaskSpec
 from iarnet.models.task_files import ResolvedInput, TaskInput, build_outputs_id
 
@@ -15,10 +16,12 @@ _ID_LENGTH = 12
 _MAX_DEPENDENCIES = 10_000
 
 
-def expand_submission(specs: Sequence[TaskSpec], key: str, actor: str, now: datetime) -> list[Task]:
+def expand_submission(
+    specs: Sequence[TaskSpec], key: str, actor: str, now: datetime, project: str = DEFAULT_PROJECT
+) -> list[Task]:
     """Return a task for each element of each spec, in the order of the specs.
 
-    The IDs are derived from `actor` and `key`, so a repeated submission yields the same ones.
+    The IDs are derived from `project`, `actor` and `key`, so a repeated submission yields the same ones.
 
     Raises:
         InvalidInput: A name is used twice, or the submission is too large.
@@ -27,7 +30,8 @@ def expand_submission(specs: Sequence[TaskSpec], key: str, actor: str, now: date
     specs = [_depend_on_inputs(spec) for spec in specs]
     _require_valid_graph(specs)
     fingerprint = _hash([spec.model_dump(mode="json") for spec in specs])
-    ids = [[_hash([actor, key, position, n]) for n in range(spec.count)] for position, spec in enumerate(specs)]
+    origin = [actor, key] if project == DEFAULT_PROJECT else [project, actor, key]
+    ids = [[_hash([*origin, position, n]) for n in range(spec.count)] for position, spec in enumerate(specs)]
     named = {spec.name: elements for spec, elements in zip(specs, ids, strict=True)}
     tasks = []
     for spec, elements in zip(specs, ids, strict=True):
@@ -44,6 +48,7 @@ def expand_submission(specs: Sequence[TaskSpec], key: str, actor: str, now: date
                 gang=tuple(elements) if spec.gang else (),
                 fingerprint=fingerprint,
                 actor=actor,
+                project=project,
                 array_id=elements[0] if spec.count > 1 else "",
                 state="queued",
                 created_at=now,

@@ -21,6 +21,7 @@ from iarnet.models.task import (
     TaskOutputs,
 )
 from iarnet.models.workload import TASK_APP, TASK_EPOCH
+from iarnet.secrets.base import qualify_secret_name
 
 STOPPED = TaskError(code="Cancelled", message="The task was stopped.")
 
@@ -231,7 +232,7 @@ def build_task_instance(task: Task, owner: str, network_size: int) -> InstanceSp
         command=spec.command or None,
         env=(
             *(EnvVar(name=name, value=value) for name, value in env.items() if name not in spec.secrets),
-            *(EnvVar(name=name, secret=secret) for name, secret in spec.secrets.items()),
+            *(EnvVar(name=name, secret=secret) for name, secret in list_task_secrets(task).items()),
         ),
         resources=spec.resources.to_resources(),
         device_needs=spec.devices,
@@ -247,10 +248,16 @@ def build_task_instance(task: Task, owner: str, network_size: int) -> InstanceSp
         priority=spec.priority,
         preemptible=spec.preemptible,
         is_claim=task.kind == "claim",
+        project=task.project,
         container=ContainerOptions(
             stop_grace_period_s=spec.stop_grace_period_s, bandwidth_bps=spec.resources.bandwidth_bps
         ),
     )
+
+
+def list_task_secrets(task: Task) -> dict[str, str]:
+    """Return the stored name of each of a task's secrets, by variable."""
+    return {variable: qualify_secret_name(task.project, name) for variable, name in task.spec.secrets.items()}
 
 
 def _build_gang_variables(task: Task) -> dict[str, str]:

@@ -28,7 +28,7 @@ from iarnet.models.peer_feed import DiscoveredProvider, PeerChangeBatch, PeerTab
 from iarnet.models.plan import ChangeCause, Plan
 from iarnet.models.pool import Pool
 from iarnet.models.preemption import Preemption
-from iarnet.models.project import ProjectFilter
+from iarnet.models.project import DEFAULT_PROJECT, ProjectFilter
 from iarnet.models.provider import ProviderRegistration, ProviderState
 from iarnet.models.resources import Resources
 from iarnet.models.scheduler import PolicyName
@@ -764,7 +764,7 @@ class TaskRepository(Protocol):
         """
         ...
 
-    async def get(self, task_id: str) -> Task:
+    async def get(self, task_id: str, projects: ProjectFilter = None) -> Task:
         """Return a task, or raise `NotFound`."""
         ...
 
@@ -776,14 +776,15 @@ class TaskRepository(Protocol):
         search: str = "",
         *,
         kind: TaskKind | None = None,
+        projects: ProjectFilter = None,
     ) -> list[Task]:
         """Return the tasks in any of `states` whose ID or name contains `search`, newest first.
 
-        Without `kind`, claims and allocations are included. Raises `NotFound` unless the task `before` exists.
+        Without `kind`, claims and allocations are included. Raises `NotFound` unless `projects` have `before`.
         """
         ...
 
-    async def count_states(self, kind: TaskKind = "task") -> dict[TaskState, int]:
+    async def count_states(self, kind: TaskKind = "task", projects: ProjectFilter = None) -> dict[TaskState, int]:
         """Return the number of rows of one kind in each state that has any."""
         ...
 
@@ -870,17 +871,17 @@ class TaskTemplateRepository(Protocol):
     """Storage of task templates."""
 
     async def put(self, template: TaskTemplate) -> None:
-        """Create or replace the template with this name."""
+        """Create or replace its project's template of this name."""
 
-    async def get(self, name: str) -> TaskTemplate:
+    async def get(self, name: str, project: str = DEFAULT_PROJECT) -> TaskTemplate:
         """Return a template, or raise `NotFound`."""
         ...
 
-    async def delete(self, name: str) -> None:
+    async def delete(self, name: str, project: str = DEFAULT_PROJECT) -> None:
         """Delete a template if it exists."""
 
-    async def list_templates(self) -> list[TaskTemplate]:
-        """Return all templates, ordered by name."""
+    async def list_templates(self, projects: ProjectFilter = None) -> list[TaskTemplate]:
+        """Return the templates of some projects, ordered by name."""
         ...
 
 
@@ -911,7 +912,7 @@ class TaskFileRepository(Protocol):
             InsufficientCapacity: All sets together would exceed `max_total_bytes`.
         """
 
-    async def get(self, id: str) -> FileSet:
+    async def get(self, id: str, project: str = DEFAULT_PROJECT) -> FileSet:
         """Return the description of a set. Raises `NotFound`."""
         ...
 

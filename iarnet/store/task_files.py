@@ -7,6 +7,7 @@ from functools import partial
 from sqlalchemy import Connection, bindparam, delete, exists, func, select, update
 
 from iarnet.errors import InsufficientCapacity, NotFound
+from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.models.quantity import format_size
 from iarnet.models.task import Task
 from iarnet.models.task_files import FileSet, build_outputs_id
@@ -52,10 +53,10 @@ class SqlTaskFileRepository:
         values = {"set_id": file_set.id, "is_complete": True}
         await self._database.write(lambda connection: connection.execute(_UPDATE, values))
 
-    async def get(self, id: str) -> FileSet:
+    async def get(self, id: str, project: str = DEFAULT_PROJECT) -> FileSet:
         """Read the description of a complete set."""
         row = await self._database.read(lambda connection: select_rows(connection, _SETS, id=id).first())
-        if not (row and row.is_complete):
+        if not (row and row.is_complete and row.file_set.project == project):
             raise _not_found_error(id)
         found: FileSet = row.file_set
         return found

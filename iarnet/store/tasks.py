@@ -11,6 +11,7 @@ from iarnet.models.devices import DeviceGrant
 from iarnet.models.explanation import MAX_RECORDED_VICTIMS
 from iarnet.models.lease import Lease
 from iarnet.models.preemption import Preemption
+from iarnet.models.project import ProjectFilter, is_visible
 from iarnet.models.provider import ProviderState
 from iarnet.models.task import ACTIVE_STATES, Task, TaskKind, TaskState
 from iarnet.models.task_queue import TaskAssignment
@@ -19,7 +20,7 @@ from iarnet.placement.capacity import allocatable_resources, enforced_resources
 from iarnet.placement.preemption import name_victim
 from iarnet.planning.gang_lifecycle import concerns_gang, settle_gang
 from iarnet.planning.task_lifecycle import begin_attempt, build_task_lease, mark_preempted, skip_task
-from iarnet.store.app_names import require_project
+from iarnet.store.app_names import filter_by_project, require_project
 from iarnet.store.base import Clock
 from iarnet.store.database import Database
 from iarnet.store.ledger import mark_leases, release_leases, replace_lease_devices, reserve_leases, set_lease_expiry
@@ -60,9 +61,9 @@ class SqlTaskRepository:
         now = self._clock()
         return await self._database.write_serializable(lambda connection: _submit(connection, tasks, now))
 
-    async def get(self, task_id: str) -> Task:
+    async def get(self, task_id: str, projects: ProjectFilter = None) -> Task:
         """Read one task."""
-        return await self._database.read(lambda connection: _require(connection, task_id))
+        return await self._database.read(lambda connection: _require(connection, task_id, projects))
 
     async def list_tasks(
         self,
@@ -72,17 +73,18 @@ class SqlTaskRepository:
         search: str = "",
         *,
         kind: TaskKind | None = None,
+        projects: ProjectFilter = None,
     ) -> list[Task]:
         """Read tasks in the reverse order of their submission."""
 
         def work(connection: Connection) -> list[Task]:
-            query = _TASKS.order_by(_task.number.desc())
+            query = filter_by_project(_TASKS, _task.project, projects).order_by(_task.number.desc())
             if kind:
                 query = query.where(_task.kind == kind)
             if states:
                 query = query.where(_task.state.in_(states))
             if before is not None:
-                _require(connection, before)
+                _require(connection, before, projects)
                 query = query.where(_task.number < select_rows(connection, _NUMBERS, id=before).scalar_one())
             if not search:
                 return [*connection.execute(query.limit(limit)).scalars()]
@@ -95,9 +97,9 @@ class SqlTaskRepository:
 
         return await self._database.read(work)
 
-    async def count_states(self, kind: TaskKind = "task") -> dict[TaskState, int]:
+    async def count_states(self, kind: TaskKind = "task", projects: ProjectFilter = None) -> dict[TaskState, int]:
         """Count the rows of one kind by state."""
-        query = _COUNTS.where(_task.kind == kind)
+        query = filter_by_project(_COUNTS, _task.project, projects).where(_task.kind == kind)
         return await self._database.read(lambda connection: {row[0]: row[1] for row in connection.execute(query)})
 
     async def assign(
@@ -185,18 +187,20 @@ class SqlTaskRepository:
 
 
 def _submit(connection: Connection, submitted: Sequence[Task], now: datetime) -> list[Task]:
+    project = submitted[0].project
     if existing := [found for task in submitted if (found := _find(connection, task.id))]:
-        if existing[0].fingerprint != submitted[0].fingerprint:
+        if any((each.fingerprint, each.project) != (submitted[0].fingerprint, project) for each in existing):
             raise AlreadyExists(
                 f"The idempotency key was used for a different submission, which includes task {existing[0].id}.",
                 where="idempotency_key",
                 hint="Use a new key, or repeat the first submission exactly.",
             )
         return existing
-    require_project(connection, submitted[0].project)
+    require_project(connection, project)
     require_pools(connection, (task.spec.placement.pool for task in submitted))
     own = {task.id for task in submitted}
-    earlier = [_require(connection, id) for id in sorted({id for t in submitted for id in t.dependencies} - own)]
+    dependencies = sorted({id for task in submitted for id in task.dependencies} - own)
+    earlier = [_require(connection, id, frozenset({project})) for id in dependencies]
     blocked = {"state": "blocked", "message": _BLOCKED}
     stored = [task.model_copy(update=blocked) if task.dependencies else task for task in submitted]
     rows = [
@@ -291,7 +295,7 @@ def _find(connection: Connection, task_id: str) -> Task | None:
     return select_rows(connection, _TASKS, id=task_id).scalar()
 
 
-def _require(connection: Connection, task_id: str) -> Task:
-    if task := _find(connection, task_id):
+def _require(connection: Connection, task_id: str, projects: ProjectFilter = None) -> Task:
+    if (task := _find(connection, task_id)) and is_visible(task.project, projects):
         return task
     raise NotFound(f"Task {task_id!r} not found.", where=task_id, hint="List tasks with `iarnet tasks ls`.")

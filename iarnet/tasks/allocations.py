@@ -9,6 +9,7 @@ from iarnet.errors import Conflict, NotFound, ProviderUnavailable
 from iarnet.models.allocation import AllocationTerms
 from iarnet.models.claim_state import ClaimState
 from iarnet.models.hashing import compute_hash
+from iarnet.models.project import DEFAULT_PROJECT, ProjectFilter
 from iarnet.models.provider import ProviderState
 from iarnet.models.task import Task, TaskSpec
 from iarnet.placement.allocations import require_member_fit
@@ -27,16 +28,16 @@ class AllocationService:
     store: Store
     clock: Clock
 
-    def build(self, spec: TaskSpec, terms: AllocationTerms, actor: str) -> Task:
-        """Return the row to submit. Its ID is derived from the actor and the request's ID."""
-        (task,) = expand_submission([spec], f"allocation {terms.request_id}", actor, terms.waiting_since)
+    def build(self, spec: TaskSpec, terms: AllocationTerms, actor: str, project: str = DEFAULT_PROJECT) -> Task:
+        """Return the row to submit. Its ID is derived from the project, the actor and the request's ID."""
+        (task,) = expand_submission([spec], f"allocation {terms.request_id}", actor, terms.waiting_since, project)
         fingerprint = compute_hash(task.fingerprint, terms.task_type, terms.timeout_s, terms.duration_s)
         return task.model_copy(update={"kind": "allocation", "terms": terms, "fingerprint": fingerprint})
 
-    async def get(self, allocation_id: str) -> Task:
+    async def get(self, allocation_id: str, projects: ProjectFilter = None) -> Task:
         """Return an allocation's row."""
         try:
-            if (found := await self.store.tasks.get(allocation_id)).kind == "allocation":
+            if (found := await self.store.tasks.get(allocation_id, projects)).kind == "allocation":
                 return found
         except NotFound:
             pass
@@ -81,9 +82,11 @@ class AllocationService:
             raise Conflict(message, where=allocation_id, hint=f"See `iarnet allocations show {allocation_id}`.")
         return renewed
 
-    async def check_member(self, spec: TaskSpec, states: list[ProviderState], claim: ClaimState | None) -> None:
+    async def check_member(
+        self, spec: TaskSpec, states: list[ProviderState], claim: ClaimState | None, project: str
+    ) -> None:
         """Check a spec that names an allocation. Raises `Conflict` if that has ended, or `InsufficientCapacity`."""
-        allocation = await self.get(spec.allocation or "")
+        allocation = await self.get(spec.allocation or "", frozenset({project}))
         if (status := lifecycle.derive_status(allocation, self.clock())) not in ("pending", "active"):
             message = f"Allocation {allocation.id} has ended as {status}."
             raise Conflict(message, where="allocation", hint="Request one with `iarnet allocations create`.")

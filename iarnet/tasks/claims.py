@@ -7,6 +7,7 @@ from secrets import token_hex
 
 from iarnet.errors import Conflict, InsufficientCapacity, NotFound, PortTaken, error_from_details
 from iarnet.models.claim import Claim, ClaimSpec
+from iarnet.models.project import DEFAULT_PROJECT, ProjectFilter
 from iarnet.models.task import ACTIVE_STATES, WAITING_STATES, Task, TaskSpec, TaskState
 from iarnet.planning.claim_lifecycle import build_claim_row, describe_claim, get_claim_state
 from iarnet.tasks.service import TaskService
@@ -21,7 +22,15 @@ class ClaimService:
 
     tasks: TaskService
 
-    async def create(self, spec: ClaimSpec, actor: str, key: str | None = None, *, claim_id: str = "") -> Claim:
+    async def create(
+        self,
+        spec: ClaimSpec,
+        actor: str,
+        key: str | None = None,
+        *,
+        claim_id: str = "",
+        project: str = DEFAULT_PROJECT,
+    ) -> Claim:
         """Queue a claim, or return the earlier one with the same idempotency `key` or `claim_id`.
 
         Raises:
@@ -30,7 +39,7 @@ class ClaimService:
             NotFound: A secret or a pool does not exist.
             AlreadyExists: The key or ID was used for something else.
         """
-        row = build_claim_row(spec, key or token_hex(16), actor, self.tasks.clock())
+        row = build_claim_row(spec, key or token_hex(16), actor, self.tasks.clock(), project)
         row = row.model_copy(update={"id": claim_id or row.id})
         try:
             await self.tasks.store.tasks.get(row.id)
@@ -38,7 +47,9 @@ class ClaimService:
             await self._require_free_ports(spec)
         return await self._describe((await self.tasks.enqueue([spec.container], [row]))[0])
 
-    async def start_here(self, container: TaskSpec, actor: str, timeout_s: float) -> Claim:
+    async def start_here(
+        self, container: TaskSpec, actor: str, timeout_s: float, project: str = DEFAULT_PROJECT
+    ) -> Claim:
         """Create a claim on this node's own engine, and return it once it runs. Otherwise it is released.
 
         Raises:
@@ -53,7 +64,8 @@ class ClaimService:
                 f"Node {node} has no container engine.", where=node, hint="Run `iarnet doctor`."
             )
         placement = container.placement.model_copy(update={"providers": ids})
-        claim = await self.create(ClaimSpec(container=container.model_copy(update={"placement": placement})), actor)
+        spec = ClaimSpec(container=container.model_copy(update={"placement": placement}))
+        claim = await self.create(spec, actor, project=project)
         try:
             return await self._wait_until_running(claim.id, timeout_s)
         except BaseException:
@@ -65,12 +77,14 @@ class ClaimService:
         """Return a claim."""
         return await self._describe(await self._require(claim_id))
 
-    async def list_claims(self, limit: int, *, is_finished: bool | None = None) -> list[Claim]:
+    async def list_claims(
+        self, limit: int, *, is_finished: bool | None = None, projects: ProjectFilter = None
+    ) -> list[Claim]:
         """Return the newest claims, newest first: all, or those that are or are not in a final phase."""
         states: tuple[TaskState, ...] = ()
         if is_finished is not None:
             states = ("stopped", "failed") if is_finished else (*WAITING_STATES, *ACTIVE_STATES)
-        rows = await self.tasks.store.tasks.list_tasks(states, limit, kind="claim")
+        rows = await self.tasks.store.tasks.list_tasks(states, limit, kind="claim", projects=projects)
         providers = await self.tasks.store.providers.list_states()
         return [describe_claim(row, providers) for row in rows]
 

@@ -11,6 +11,7 @@ from typing import IO
 from iarnet.archives import file_archive
 from iarnet.archives.file_archive import ArchivedFile
 from iarnet.errors import Conflict, InvalidInput, NotFound, ProviderError
+from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.models.task import Task, TaskOutputs
 from iarnet.models.task_files import (
     MAX_PATH_BYTES,
@@ -20,6 +21,7 @@ from iarnet.models.task_files import (
     TaskFile,
     TaskUpload,
     build_outputs_id,
+    build_upload_id,
     is_safe_path,
 )
 from iarnet.providers.base import TaskFiles
@@ -39,8 +41,15 @@ class TaskFileService:
     policy: TaskPolicy
     clock: Clock
 
-    async def upload(self, body: AsyncIterable[bytes], type: FileType, *, is_executable: bool = False) -> TaskUpload:
-        """Store a file, or a directory that is given as a tar archive. The same content gets the same ID.
+    async def upload(
+        self,
+        body: AsyncIterable[bytes],
+        type: FileType,
+        *,
+        is_executable: bool = False,
+        project: str = DEFAULT_PROJECT,
+    ) -> TaskUpload:
+        """Store a file, or a directory that is given as a tar archive. In a project, equal content has one ID.
 
         Raises:
             InvalidInput: The archive is malformed, or holds anything but files and directories.
@@ -58,7 +67,7 @@ class TaskFileService:
                 if skipped:
                     message = f"{skipped[0]} is not a regular file or directory with a printable name."
                     raise InvalidInput(message, where=skipped[0], hint="Remove it, or replace a link with a copy.")
-            stored = await self._put("", spool, entries, expires_at)
+            stored = await self._put("", project, spool, entries, expires_at)
         count = _count_files(stored)
         return TaskUpload(
             id=stored.id, type=type, size_bytes=stored.size_bytes, file_count=count, expires_at=expires_at
@@ -68,24 +77,25 @@ class TaskFileService:
         """Check the inputs of new tasks, as far as they exist.
 
         Raises:
-            NotFound: An upload or a task does not exist.
+            NotFound: An upload or a task does not exist in their project.
             InvalidInput: Two inputs have the same path, or a task that is an input has no outputs.
             PayloadTooLarge: The inputs of a task exceed the limits.
         """
-        submitted = {task.id: task for task in tasks}
+        submitted, project = {task.id: task for task in tasks}, tasks[0].project
         sources = {each.file_set for task in tasks for each in task.inputs}
         for id in sorted({id for task in tasks for id in task.dependencies if build_outputs_id(id) in sources}):
-            source = submitted.get(id) or await self.store.tasks.get(id)
+            source = submitted.get(id) or await self.store.tasks.get(id, frozenset({project}))
             if not source.spec.outputs:
                 message = f"Task {source.spec.name or id} keeps no outputs, so they cannot be an input."
                 raise InvalidInput(message, where="inputs", hint="Set `outputs: true` on that task.")
         for inputs in {task.spec.inputs for task in tasks if task.inputs}:
-            await self._load_inputs([ResolvedInput(name=e.name, file_set=e.upload) for e in inputs if e.upload])
+            uploads = [ResolvedInput(name=each.name, file_set=each.upload) for each in inputs if each.upload]
+            await self._load_inputs(uploads, project)
 
     @asynccontextmanager
     async def open_inputs(self, task: Task) -> AsyncIterator[IO[bytes]]:
         """Yield the archive of a task's input directory. Raises as `check_inputs`."""
-        file_sets, files = await self._load_inputs(task.inputs)
+        file_sets, files = await self._load_inputs(task.inputs, task.project)
         mtime = int(self.clock().timestamp())
         with file_archive.open_spool() as spool:
             directories = [file_archive.encode_header(file, mtime) for file in files if file.type == "directory"]
@@ -112,7 +122,7 @@ class TaskFileService:
                 message = f"The transfer took longer than {_EXPORT_TIMEOUT_S:g} s."
                 raise ProviderError(message, where=attempt.provider_id, hint="Write smaller outputs.") from None
             entries, skipped = await asyncio.to_thread(file_archive.read_index, spool, limits)
-            stored = await self._put(build_outputs_id(task.id), spool, entries, self.clock())
+            stored = await self._put(build_outputs_id(task.id), task.project, spool, entries, self.clock())
         return TaskOutputs(
             file_count=_count_files(stored),
             size_bytes=stored.size_bytes,
@@ -133,7 +143,7 @@ class TaskFileService:
             raise NotFound(message, where=task.id, hint=f"See `iarnet tasks logs {task.id}`.")
         if outputs.error:
             raise NotFound(outputs.error.message, where=task.id, hint=outputs.error.hint)
-        return await self.store.task_files.get(build_outputs_id(task.id))
+        return await self.store.task_files.get(build_outputs_id(task.id), task.project)
 
     def read_file(self, file_set: FileSet, path: str) -> tuple[TaskFile, AsyncIterator[bytes]]:
         """Return one file of a set and its content. Raises `NotFound`."""
@@ -151,20 +161,25 @@ class TaskFileService:
             yield chunk
         yield file_archive.END_OF_ARCHIVE
 
-    async def _put(self, id: str, spool: IO[bytes], entries: list[ArchivedFile], expires_at: datetime) -> FileSet:
-        """Store files under `id`, or under their digest if it is empty."""
+    async def _put(
+        self, id: str, project: str, spool: IO[bytes], entries: list[ArchivedFile], expires_at: datetime
+    ) -> FileSet:
+        """Store files under `id`, or as an upload if it is empty."""
         digest = await asyncio.to_thread(_compute_digest, spool, entries)
-        file_set = FileSet(id=id or digest, digest=digest, files=tuple(entry.file for entry in entries))
+        files = tuple(entry.file for entry in entries)
+        file_set = FileSet(id=id or build_upload_id(project, digest), digest=digest, project=project, files=files)
         async with aclosing(_read_spool(spool, entries)) as content:
             await self.store.task_files.put(file_set, content, expires_at, self.policy.max_file_storage_bytes)
         return file_set
 
-    async def _load_inputs(self, inputs: Iterable[ResolvedInput]) -> tuple[list[FileSet], list[TaskFile]]:
+    async def _load_inputs(
+        self, inputs: Iterable[ResolvedInput], project: str
+    ) -> tuple[list[FileSet], list[TaskFile]]:
         """Return the sets with the paths that their files get, and all that the input directory will hold."""
         file_sets: list[FileSet] = []
         files: list[TaskFile] = []
         for each in inputs:
-            file_set = await self.store.task_files.get(each.file_set)
+            file_set = await self.store.task_files.get(each.file_set, project)
             moved = tuple(_move_file(file, each.name) for file in file_set.files)
             file_sets.append(file_set.model_copy(update={"files": moved}))
             files += moved or [TaskFile(path=each.name, type="directory")]

@@ -1,14 +1,16 @@
-"""Removes what tasks leave on providers: surplus instances and volumes, and the shared network once it is idle."""
+"""Removes what tasks leave on providers: surplus instances and volumes, and networks once they are idle."""
 
 import asyncio
 import time
 from collections import defaultdict
+from collections.abc import Collection, Iterable
 from contextlib import suppress
 
 import structlog
 
 from iarnet.errors import Conflict, IarnetError, NotFound
 from iarnet.models.reconciliation import ManagedResource
+from iarnet.models.task import Task
 from iarnet.models.volume import parse_image_volume_key
 from iarnet.models.workload import TASK_APP, TASK_EPOCH, is_task_app
 from iarnet.providers.base import Provider, Providers
@@ -48,17 +50,18 @@ class TaskJanitor:
         objects = [each for each in await provider.list_managed_objects(self._owner) if is_task_app(each.app)]
         if not objects:
             return
-        is_needed = False
+        busy: set[str | None] = set()
         for each in sorted(objects, key=lambda each: each.kind != "instance"):
             if each.kind == "network":
                 continue
-            if await self._is_needed(each, provider.info.id):
-                is_needed = True
+            if task := await self._find_user(each, provider.info.id):
+                busy.add(task.project)
             else:
                 with suppress(Conflict):  # a volume of an instance that is being removed
                     await provider.remove_managed_object(each, TASK_EPOCH)
         async with self._release_locks[provider.info.id]:
-            if is_needed or await self._store.ledger.list_leases(provider.info.id, TASK_APP):
+            if (leases := await self._store.ledger.list_leases(provider.info.id, TASK_APP)) or busy:
+                await _remove_idle_networks(provider, objects, busy | {lease.project for lease in leases})
                 return
             idle_s = time.monotonic() - self._used_at.get(provider.info.id, float("-inf"))
             if idle_s < provider.info.capabilities.task_idle_timeout_s:
@@ -86,17 +89,28 @@ class TaskJanitor:
         except IarnetError as error:
             log.warning("cleaning up after tasks failed", provider=provider_id, problem=error.message)
 
-    async def _is_needed(self, resource: ManagedResource, provider_id: str) -> bool:
+    async def _find_user(self, resource: ManagedResource, provider_id: str) -> Task | None:
+        """Return the task that still needs an instance or a volume, or None."""
         # Instances are named `iarnet-task-{id}-{attempt}`, and volumes `{id}/{volume}`.
         is_instance = resource.kind == "instance"
         id = resource.name.removeprefix("iarnet-task-").partition("-" if is_instance else "/")[0]
         try:
             task = await self._store.tasks.get(id)
         except NotFound:
-            return False
+            return None
         last = task.attempts[-1] if task.attempts else None
         if not last or last.provider_id != provider_id or (is_instance and last.instance != resource.name):
-            return False
+            return None
         if (image_volume := parse_image_volume_key(resource.name)) and image_volume[1] != last.number:
-            return False  # or each restart of a claim would leave one until the claim ends
-        return task.active_attempt is not None or last.is_retained
+            return None  # or each restart of a claim would leave one until the claim ends
+        return task if task.active_attempt or last.is_retained else None
+
+
+async def _remove_idle_networks(
+    provider: Provider, objects: Iterable[ManagedResource], busy: Collection[str | None]
+) -> None:
+    """Remove the networks of projects without tasks, which a provider that is never idle would accumulate."""
+    for each in objects:
+        if each.kind == "network" and each.project not in busy:
+            with suppress(Conflict):  # an instance is being removed
+                await provider.remove_managed_object(each, TASK_EPOCH)

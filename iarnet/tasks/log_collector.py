@@ -6,6 +6,7 @@ from datetime import datetime
 
 from iarnet.models.instance import LogLine, LogQuery
 from iarnet.models.task import Task, TaskLogLine
+from iarnet.planning.task_lifecycle import list_task_secrets
 from iarnet.providers.base import Provider
 from iarnet.secrets.base import SecretStore
 from iarnet.store.base import Clock, TaskLogRepository
@@ -61,7 +62,7 @@ class TaskLogCollector:
 
     async def _create_redactor(self, task: Task) -> Callable[[str], str]:
         """Mask the short lines of the task's own secrets too. In all other logs, they would hide ordinary words."""
-        names = [name for name in task.spec.secrets.values() if await self._secrets.get_version(name)]
+        names = [name for name in list_task_secrets(task).values() if await self._secrets.get_version(name)]
         lines = {line.strip() for name in names for line in (await self._secrets.get(name)).splitlines()}
         masked = sorted((line for line in lines if len(line) >= _MIN_MASKED_LENGTH), key=len, reverse=True)
 

@@ -33,7 +33,7 @@ from iarnet.models.task import Task, TaskError, TaskOutcome
 from iarnet.models.workload import TASK_EPOCH
 from iarnet.planning import task_lifecycle as lifecycle
 from iarnet.planning.claim_lifecycle import end_claim_attempt
-from iarnet.providers.base import ImageSource, LingeringTasks, Provider, Providers
+from iarnet.providers.base import ImageAccess, ImageSource, LingeringTasks, Provider, Providers
 from iarnet.providers.capabilities import (
     get_image_store,
     require_task_files,
@@ -158,7 +158,7 @@ class TaskRunner:
 
     async def _load_secrets(self, task: Task) -> None:
         """Read the task's secrets, because a process can redact only those that it has seen."""
-        for name in task.spec.secrets.values():
+        for name in lifecycle.list_task_secrets(task).values():
             if await self.secrets.get_version(name):
                 await self.secrets.get(name)
 
@@ -189,9 +189,11 @@ class TaskRunner:
             await self._await_unless_stopped(
                 task, asyncio.sleep((task.claim.restart_at - self.clock()).total_seconds())
             )
+        if spec.workload == "container" and isinstance(self.images, ImageAccess):
+            await self.images.require_image_access(spec.image, app=spec.app, project=spec.project)
         if image_store := get_image_store(provider):
             source = select_image_source(self.images, provider)
-            await self._await_unless_stopped(task, image_store.ensure_image(spec.image, source))
+            await self._await_unless_stopped(task, image_store.ensure_image(spec.image, source, spec.project))
         async with AsyncExitStack() as stack:
             if spec.task_files:
                 inputs = await stack.enter_async_context(self._files.open_inputs(task))

@@ -11,6 +11,7 @@ import structlog
 
 from iarnet.errors import IarnetError, InsufficientCapacity, InvalidInput, NotFound, ProviderUnavailable
 from iarnet.models.allocation import AllocationTerms
+from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.models.task import Task, TaskLogLine, TaskSpec, TaskSubmission
 from iarnet.models.workload import TASK_APP, TASK_EPOCH
 from iarnet.placement.task_queue import require_possible_fit
@@ -18,7 +19,7 @@ from iarnet.planning.allocation_lifecycle import has_expired
 from iarnet.planning.task_graph import expand_submission
 from iarnet.planning.task_lifecycle import request_stop
 from iarnet.providers.base import Providers
-from iarnet.secrets.base import SecretStore, is_reserved_secret
+from iarnet.secrets.base import SecretStore, is_reserved_secret, qualify_secret_name
 from iarnet.store.base import Clock, Store
 from iarnet.tasks.allocations import AllocationService
 from iarnet.tasks.base import TaskPolicy
@@ -50,21 +51,22 @@ class TaskService:
         self.allocations = AllocationService(self.store, self.clock)
         self.on_claim_change: Callable[[], None] = lambda: None
 
-    async def submit(self, submission: TaskSubmission, actor: str) -> list[Task]:
+    async def submit(self, submission: TaskSubmission, actor: str, project: str = DEFAULT_PROJECT) -> list[Task]:
         """Queue the tasks of a submission, or return those of an earlier one with the same idempotency key.
 
         Raises:
             InsufficientCapacity: A task can never fit.
             DependencyCycle: The tasks depend on each other in a cycle.
-            NotFound: A secret, an upload, a pool, a group or a dependency does not exist.
+            NotFound: A secret, an upload, a pool, a group or a dependency does not exist, or is another project's.
             InvalidInput: A name is used twice, or a secret is reserved.
             AlreadyExists: The key was used for a different submission.
         """
         key = submission.idempotency_key or token_hex(16)
-        return await self.enqueue(submission.tasks, expand_submission(submission.tasks, key, actor, self.clock()))
+        rows = expand_submission(submission.tasks, key, actor, self.clock(), project)
+        return await self.enqueue(submission.tasks, rows)
 
     async def submit_with_id(self, task_id: str, spec: TaskSpec, actor: str) -> Task:
-        """Queue one task under a chosen ID. Idempotent; raises as `submit`."""
+        """Queue one task under a chosen ID, in the default project. Idempotent; raises as `submit`."""
         if spec.count > 1:
             raise InvalidInput("A workflow runs one task.", where="count", hint="Submit arrays with `iarnet run`.")
         task = expand_submission([spec], task_id, actor, self.clock())[0].model_copy(update={"id": task_id})
@@ -79,14 +81,14 @@ class TaskService:
         except NotFound:
             states = await self.store.providers.list_states()
             for spec in specs:
-                await self._require_secrets(spec)
+                await self._require_secrets(spec, tasks[0].project)
                 self._require_gang_slots(spec)
                 if spec.placement.pool:
                     await self.store.pools.get(spec.placement.pool)
                 if spec.placement.group:
                     await self.store.groups.require_membership(spec.placement.group)
                 if spec.allocation:
-                    await self.allocations.check_member(spec, states, tasks[0].claim)
+                    await self.allocations.check_member(spec, states, tasks[0].claim, tasks[0].project)
                 else:
                     require_possible_fit(spec, states, tasks[0].kind, tasks[0].claim)
             await self.files.check_inputs(tasks)
@@ -94,9 +96,11 @@ class TaskService:
         self._announce(stored[0])
         return stored
 
-    async def submit_allocation(self, spec: TaskSpec, terms: AllocationTerms, actor: str) -> Task:
+    async def submit_allocation(
+        self, spec: TaskSpec, terms: AllocationTerms, actor: str, project: str = DEFAULT_PROJECT
+    ) -> Task:
         """Queue a request for capacity, or return the allocation of an earlier one with its ID. See `submit`."""
-        return (await self.enqueue([spec], [self.allocations.build(spec, terms, actor)]))[0]
+        return (await self.enqueue([spec], [self.allocations.build(spec, terms, actor, project)]))[0]
 
     async def release_allocation(self, allocation_id: str) -> Task:
         """End an allocation, and return it once it has ended or after 20 s. Raises `NotFound`."""
@@ -175,12 +179,15 @@ class TaskService:
             message = f"The gang can never start: it has {spec.count} members, and tasks.max_concurrent is {limit}."
             raise InsufficientCapacity(message, where="count", hint="Use fewer members, or raise that setting.")
 
-    async def _require_secrets(self, spec: TaskSpec) -> None:
+    async def _require_secrets(self, spec: TaskSpec, project: str) -> None:
+        registrations = await self.store.providers.list_registrations() if spec.secrets else ()
         for variable, name in spec.secrets.items():
+            stored = qualify_secret_name(project, name)
             where, hint = f"secrets.{variable}", "Store a secret with `iarnet secrets set NAME`."
-            if is_reserved_secret(name, TASK_APP):
+            is_providers = any(stored in each.secrets.values() for each in registrations)
+            if name.startswith("@") or is_reserved_secret(stored, TASK_APP) or is_providers:
                 raise InvalidInput(f"The secret {name!r} belongs to the node or an app.", where=where, hint=hint)
-            if await self.secrets.get_version(name) is None:
+            if stored not in await self.secrets.names(stored):
                 raise NotFound(f"Secret {name!r} not found.", where=where, hint=hint)
 
     async def _remove_instance(self, task: Task) -> None:

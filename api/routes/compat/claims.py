@@ -5,7 +5,7 @@ from typing import Annotated
 from fastapi import APIRouter, Body, Query
 
 from api.errors import error_responses
-from api.permissions import PrincipalDep, require
+from api.permissions import PrincipalDep, ProjectDep, VisibleProjectsDep, require
 from api.routes.claims import MAX_LISTED_CLAIMS, ClaimsDep
 from api.schemas.compat_claim import (
     CompatClaim,
@@ -33,10 +33,13 @@ _EXAMPLE = {"image": "busybox:stable", "gpuCount": 1, "command": ["sleep", "8640
     dependencies=_RUN,
 )
 async def create_claim(
-    body: Annotated[CompatClaimSpec, Body(examples=[_EXAMPLE])], claims: ClaimsDep, principal: PrincipalDep
+    body: Annotated[CompatClaimSpec, Body(examples=[_EXAMPLE])],
+    claims: ClaimsDep,
+    principal: PrincipalDep,
+    project: ProjectDep,
 ) -> CompatClaim:
     """Store a claim in the phase `Pending`. One that can never fit is refused."""
-    return to_compat_claim(await claims.create(body.to_spec(), principal.name))
+    return to_compat_claim(await claims.create(body.to_spec(), principal.name, project=project))
 
 
 @router.get(
@@ -46,9 +49,9 @@ async def create_claim(
     responses=error_responses(Conflict),
     dependencies=_READ,
 )
-async def list_claims(claims: ClaimsDep) -> list[CompatClaim]:
+async def list_claims(claims: ClaimsDep, projects: VisibleProjectsDep) -> list[CompatClaim]:
     """Return the newest 1,000 claims, newest first."""
-    return [to_compat_claim(claim) for claim in await claims.list_claims(MAX_LISTED_CLAIMS)]
+    return [to_compat_claim(claim) for claim in await claims.list_claims(MAX_LISTED_CLAIMS, projects=projects)]
 
 
 @router.get(
@@ -88,8 +91,9 @@ async def create_container(
     body: Annotated[CompatContainerSpec, Body(examples=[_EXAMPLE])],
     claims: ClaimsDep,
     principal: PrincipalDep,
+    project: ProjectDep,
     timeout_s: Annotated[float, Query(ge=0, le=1800, description="Time in which the container must start.")] = 300,
 ) -> CompatContainer:
     """Create a claim on this node's own engine, and respond once it runs. It does not wait for capacity."""
-    claim = await claims.start_here(body.to_container(), principal.name, timeout_s)
+    claim = await claims.start_here(body.to_container(), principal.name, timeout_s, project)
     return CompatContainer(container_id=claim.status.container_id, claim_id=claim.id)

@@ -6,7 +6,7 @@ from fastapi import APIRouter, Body, Query
 
 from api.deps import ContextDep
 from api.errors import error_responses
-from api.permissions import PrincipalDep, require
+from api.permissions import PrincipalDep, ProjectDep, VisibleProjectsDep, require
 from api.routes.tasks import TasksDep, authorize_specs
 from api.schemas.compat_task import CompatTask, CompatTaskBody, CompatTaskLog, to_compat_task
 from iarnet.errors import AlreadyExists, Conflict, InsufficientCapacity, NotFound
@@ -22,9 +22,10 @@ _EXAMPLE = {"name": "hello", "image": "busybox:stable", "command": "echo", "args
 
 
 @router.get("", operation_id="compatListTasks", summary="List tasks", responses=error_responses(), dependencies=_READ)
-async def list_tasks(context: ContextDep) -> list[CompatTask]:
+async def list_tasks(context: ContextDep, projects: VisibleProjectsDep) -> list[CompatTask]:
     """Return the newest 1,000 tasks, newest first."""
-    return [to_compat_task(task) for task in await context.store.tasks.list_tasks(limit=_MAX_TASKS, kind="task")]
+    found = await context.store.tasks.list_tasks(limit=_MAX_TASKS, kind="task", projects=projects)
+    return [to_compat_task(task) for task in found]
 
 
 @router.post(
@@ -36,12 +37,15 @@ async def list_tasks(context: ContextDep) -> list[CompatTask]:
     dependencies=[require("task.run", "task")],
 )
 async def create_task(
-    body: Annotated[CompatTaskBody, Body(examples=[_EXAMPLE])], tasks: TasksDep, principal: PrincipalDep
+    body: Annotated[CompatTaskBody, Body(examples=[_EXAMPLE])],
+    tasks: TasksDep,
+    principal: PrincipalDep,
+    project: ProjectDep,
 ) -> CompatTask:
     """Queue a task. One that can never fit is refused."""
     submission = TaskSubmission(tasks=(body.to_spec(),), idempotency_key=body.idempotency_key)
-    authorize_specs(principal, submission.tasks)
-    return to_compat_task((await tasks.submit(submission, principal.name))[0])
+    authorize_specs(principal, submission.tasks, project)
+    return to_compat_task((await tasks.submit(submission, principal.name, project))[0])
 
 
 @router.get(

@@ -44,7 +44,8 @@ def list_allocations(
         )
         for each in found["allocations"]
     )
-    session.output.print_table(("id", "name", "status", "node", "resources", "expires", "reason"), rows)
+    columns = ("id", "name", "status", "node", "resources", "expires", "reason")
+    session.output.print_project_table(columns, rows, [each["project"] for each in found["allocations"]])
     return session.output.print_note("There are older ones. Raise --limit to list them.") if found["next"] else None
 
 
@@ -215,6 +216,7 @@ def _list_facts(allocation: dict[str, Any]) -> Iterator[tuple[str, str]]:
     yield "Devices", ", ".join(grant["device_id"] for grant in allocation["allocated_resources"]["devices"])
     yield from (("Task type", allocation["task_type"]), ("Priority", str(allocation["priority"])))
     yield "Members", ", ".join(allocation["members"])
+    yield "Project", allocation["project"]
     yield "Requested", f"{_format_time(allocation['created_at'])} by {allocation['requester_id']}"
     yield (
         ("Ended", _format_time(ended))

@@ -88,7 +88,8 @@ def list_claims(
     if session.output.json or not found["claims"]:
         return session.output.print_result(found, "No claims." if show_all else "No active claims; see --all.")
     columns = ("id", "name", "phase", "node", "gpus", "ports", "runs", "reason")
-    return session.output.print_table(columns, (_format_row(_parse_claim(each)) for each in found["claims"]))
+    claims = [_parse_claim(each) for each in found["claims"]]
+    return session.output.print_project_table(columns, map(_format_row, claims), [each.project for each in claims])
 
 
 def show_claim(ctx: typer.Context, claim_id: _ClaimArgument) -> None:
@@ -206,6 +207,7 @@ def _list_facts(claim: Claim) -> Iterator[tuple[str, str]]:
     yield "Restarts", f"{status.restarts}. {causes[-1]}" if causes else ""
     if spec.idle_timeout_s:
         yield "Idle", f"{format_uptime(status.idle_s or 0)} of {format_uptime(spec.idle_timeout_s)}"
+    yield "Project", claim.project
     yield "Created", f"{_format_time(claim.created_at)} by {claim.actor}"
     yield (
         ("Finished", _format_time(claim.finished_at))

@@ -19,9 +19,10 @@ def list_templates(ctx: typer.Context) -> None:
     found = session.client.get("task-templates")
     if session.output.json or not found["templates"]:
         return session.output.print_result(found, "No templates. Add one with `iarnet tasks templates set`.")
-    templates = (TaskTemplate.model_validate(each, extra="ignore") for each in found["templates"])
+    templates = [TaskTemplate.model_validate(each, extra="ignore") for each in found["templates"]]
     rows = ((t.name, t.spec.type, format_workload(t.spec), _format_parameters(t), t.description) for t in templates)
-    return session.output.print_table(("name", "type", "runs", "parameters", "description"), rows)
+    columns = ("name", "type", "runs", "parameters", "description")
+    return session.output.print_project_table(columns, rows, [each.project for each in templates])
 
 
 def show_template(ctx: typer.Context, name: _TemplateArgument) -> None:

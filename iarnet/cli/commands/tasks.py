@@ -52,7 +52,8 @@ def list_tasks(
     if session.output.json or not found["tasks"]:
         return session.output.print_result(found, "No tasks.")
     columns = ("id", "name", "type", "state", "exit code", "provider", "submitted", "runs")
-    session.output.print_table(columns, (_format_row(task) for task in _parse_tasks(found)))
+    projects = [task["project"] for task in found["tasks"]]
+    session.output.print_project_table(columns, map(_format_row, _parse_tasks(found)), projects)
     if found["next"]:
         session.output.print_note(f"There are older tasks. Add `--before {found['next']}` to list them.")
     return None
@@ -103,7 +104,8 @@ def show_queue(ctx: typer.Context) -> None:
         (task.id, _format_name(task), task.state, task.spec.priority, format_limits(task.spec), task.message)
         for task in _parse_tasks(found)
     )
-    session.output.print_table(("id", "name", "state", "priority", "needs", "reason"), rows)
+    projects = [task["project"] for task in found["tasks"]]
+    session.output.print_project_table(("id", "name", "state", "priority", "needs", "reason"), rows, projects)
     return session.output.print_note(summary)
 
 
@@ -235,6 +237,7 @@ def _list_facts(task: Task) -> Iterator[tuple[str, str]]:
     if task.attempts and (outputs := task.attempts[-1].outputs):
         kept = f"{outputs.file_count} files, {format_size(outputs.size_bytes)}B"
         yield "Outputs", outputs.error.message if outputs.error else kept
+    yield "Project", task.project
     yield "Submitted", f"{_format_time(task.created_at)} by {task.actor}"
     yield "Finished", _format_time(task.finished_at)
 
