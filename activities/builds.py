@@ -7,10 +7,12 @@ from contextlib import asynccontextmanager
 
 from temporalio import activity
 
+from activities.app_project import get_app_project
 from activities.heartbeat import auto_heartbeat
 from iarnet.builds.base import ImageBuilder
 from iarnet.errors import IarnetError
 from iarnet.models.activity_io import OperationInput
+from iarnet.models.hashing import compute_hash
 from iarnet.models.image import BuildRequest, BuildResult
 from iarnet.runtime import fault_injection
 from iarnet.secrets.base import SecretStore, resolve_secret_references
@@ -44,12 +46,22 @@ class BuildActivities:
         lines: deque[str] = deque(maxlen=MAX_BUILD_LOG_LINES)
         async with auto_heartbeat(), self._slots, self._saving_log(request, lines):
             try:
-                result = await self._builder.build(await self._resolve_build_args(request), lines.append)
+                resolved = await self._resolve_build_args(request)
+                result = await self._builder.build(await self._add_project(resolved), lines.append)
                 fault_injection.crash_if_fault_armed("image.built")
             except IarnetError as error:
                 error.component = request.component
                 raise
         return result.model_copy(update={"log": result.log[-5:]})
+
+    async def _add_project(self, request: BuildRequest) -> BuildRequest:
+        """Set the project and its cache scope. A single project needs none, and its Dockerfiles keep their lines.
+
+        The default project needs one too once there are others, or its Dockerfiles could declare theirs.
+        """
+        project = await get_app_project(self._store, request.app)
+        scope = compute_hash(project) if len(await self._store.projects.list_projects()) > 1 else ""
+        return request.model_copy(update={"project": project, "cache_scope": scope})
 
     async def _resolve_build_args(self, request: BuildRequest) -> BuildRequest:
         """Substitute secret variables. The image keeps the name that was derived from their references."""

@@ -4,6 +4,7 @@ import asyncio
 
 from temporalio import activity
 
+from activities.app_project import get_app_project
 from activities.forced_kill import record_forced_kill
 from activities.heartbeat import auto_heartbeat
 from activities.instance_locks import InstanceLocks
@@ -147,8 +148,9 @@ class RecoveryActivities:
                 app = await self._store.apps.get(spec.app)
                 if app.status != "deploying" or await self._has_seeding_successor(spec):
                     raise
+            spec = spec.model_copy(update={"project": await get_app_project(self._store, spec.app)})
             if image_store := get_image_store(provider):
-                await image_store.ensure_image(spec.image, select_image_source(self._images, provider))
+                await image_store.ensure_image(spec.image, select_image_source(self._images, provider), spec.project)
             # The provider rejects the instance's own epoch once the running deployment has used a newer one.
             created = await provider.deploy(spec.model_copy(update={"epoch": app.epoch}))
             return created.model_copy(update={"notes": ()})

@@ -10,6 +10,7 @@ from datetime import UTC, datetime
 
 from temporalio import activity
 
+from activities.app_project import get_app_project
 from activities.forced_kill import record_forced_kill
 from activities.heartbeat import auto_heartbeat
 from activities.instance_locks import InstanceLocks
@@ -85,7 +86,10 @@ class InstanceActivities:
             try:
                 provider = self._providers.get(operation.provider_id)
                 if image_store := get_image_store(provider):
-                    await image_store.ensure_image(operation.image, select_image_source(self._images, provider))
+                    project = await get_app_project(self._store, op_input.app)
+                    await image_store.ensure_image(
+                        operation.image, select_image_source(self._images, provider), project
+                    )
             except IarnetError as error:
                 error.component = error.component or operation.component
                 raise
@@ -97,11 +101,14 @@ class InstanceActivities:
         assert spec is not None, "a deploy operation carries its spec"
         provider = self._providers.get(op_input.operation.provider_id)
         async with auto_heartbeat():
+            spec = spec.model_copy(update={"project": await get_app_project(self._store, spec.app)})
             await self._store.instances.record_intent(spec, provider.info.id, lease=spec.name)
             fault_injection.crash_if_fault_armed("instance.intended")
             try:
                 if image_store := get_image_store(provider):
-                    await image_store.ensure_image(spec.image, select_image_source(self._images, provider))
+                    await image_store.ensure_image(
+                        spec.image, select_image_source(self._images, provider), spec.project
+                    )
                 async with self._handling(provider.info.id, spec.name, EXPECTED_DEPLOY_EVENTS):
                     deployed = await provider.deploy(spec)
                     instance = deployed.model_copy(update={"notes": ()})

@@ -8,10 +8,11 @@ from functools import partial
 
 from temporalio import activity
 
+from activities.app_project import get_app_project
 from activities.heartbeat import auto_heartbeat
 from activities.options import build_task_queue, node_task_queue
 from activities.prepare.host_ports import HostPortAllocator
-from activities.prepare.images import plan_builds
+from activities.prepare.images import check_image_access, plan_builds
 from activities.prepare.network_plan import NetworkingRequest, NetworkPlan, NetworkPlanner
 from activities.prepare.placement import PlacementResult, RevisionPlacer, find_image_architectures
 from activities.prepare.revisions import RevisionResolver, TargetRevision
@@ -60,7 +61,7 @@ from iarnet.planning.resource_demands import (
     selection_leases,
 )
 from iarnet.planning.workload_bounds import describe_clamped_values
-from iarnet.providers.base import BuildEngines, ImageCatalog, Providers
+from iarnet.providers.base import BuildEngines, ImageAccess, ImageCatalog, Providers
 from iarnet.providers.capabilities import get_image_store
 from iarnet.runtime import fault_injection
 from iarnet.scheduling.context import PlacementContexts
@@ -119,6 +120,7 @@ class PlanningActivities:
             target = await self._revisions.resolve_target(prepare) if prepare.kind == "deploy" else None
             async with self._revert_if_refused(prepare, target):
                 if target:
+                    await self._revisions.check_privileges(prepare, target.revision)
                     placed = await self._place(prepare, target.revision, snapshot)
                     if _moves_instance_name(target.revision, placed.placement, snapshot):
                         target = await self._revisions.renumber_target(target)
@@ -244,6 +246,9 @@ class PlanningActivities:
                 force_replace=network.stale_components,
             )
         )
+        if isinstance(self._images, ImageAccess) and not prepare.compensation:
+            project = await get_app_project(self._store, request.app)
+            await check_image_access(operations, snapshot.actual, self._images, project)
         engines = self._images if isinstance(self._images, BuildEngines) else None
         operations = await plan_builds(operations, self._providers, snapshot.states, engines)
         builders = {id for id, state in snapshot.states.items() if state.info.origin == "internal"}

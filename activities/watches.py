@@ -111,6 +111,7 @@ class WatchActivities:
             return True
         last_attempted = [revision.number for revision in await self._store.revisions.list(app.name, limit=1)]
         request = _match_last_intent(request, app, next(iter(last_attempted), None))
+        request = request.model_copy(update={"may_add_capabilities": False})
         requester = _requester_id()
         if requester and activity.info().attempt > 1 and await self._has_started_latest(requester, request.app):
             return True

@@ -31,6 +31,8 @@ async def get_workflow_starter(context: ContextDep, principal: PrincipalDep) -> 
         node=context.node,
         ui=context.temporal_ui,
         actor=principal.name,
+        principal=principal,
+        projects=context.store.projects,
     )
 
 

@@ -2,14 +2,34 @@
 
 import asyncio
 from collections import defaultdict
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 
 from iarnet.errors import IarnetError
-from iarnet.models.instance import InstanceSpec
+from iarnet.models.image import is_locally_built
+from iarnet.models.instance import Instance, InstanceSpec
 from iarnet.models.plan import Operation
 from iarnet.models.provider import ProviderInfo, ProviderState
-from iarnet.providers.base import BuildEngines, Providers
+from iarnet.providers.base import BuildEngines, ImageAccess, Providers
 from iarnet.providers.capabilities import get_registry_images
+
+
+async def check_image_access(
+    operations: Iterable[Operation], existing: Iterable[Instance], access: ImageAccess, project: str
+) -> None:
+    """Check the prebuilt images of new instances. Raises as `ImageAccess.require_image_access`.
+
+    An image that the application already runs is exempt, so that healing and scaling do not depend on a registry.
+    """
+    checked = {instance.image for instance in existing}
+    for spec in (op.spec for op in operations if op.kind == "deploy" and op.spec):
+        # A revision has the name of a built image only if it is the application's own.
+        if spec.image not in checked and not is_locally_built(spec.image):
+            try:
+                await access.require_image_access(spec.image, app=spec.app, project=project)
+            except IarnetError as error:
+                error.component = error.component or spec.component
+                raise
+            checked.add(spec.image)
 
 
 async def plan_builds(

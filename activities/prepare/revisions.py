@@ -27,6 +27,7 @@ from iarnet.planning.desired_state import (
 from iarnet.planning.override_merge import merge_overrides, with_pending_overrides
 from iarnet.planning.partial_deploy import build_partial_revision, validate_skipped_overrides
 from iarnet.planning.plan_notes import describe_proxied_services
+from iarnet.planning.privileges import list_privileges, require_approved_privileges
 from iarnet.providers.base import Providers
 from iarnet.runtime import fault_injection
 from iarnet.secrets.base import SecretStore
@@ -94,6 +95,19 @@ class RevisionResolver:
         if prepare.request.restart and not prepare.compensation:
             return await self._prepare_restart(target, prepare.request.restart)
         return target
+
+    async def check_privileges(self, prepare: PrepareChangeInput, revision: Revision) -> None:
+        """Raise `Forbidden` if a request adds or changes a privileged component without the permission for it.
+
+        A revision is stored only after this check, so the running and the latest one count as approved. Older ones
+        do not, or a rollback would restore privileges that were withdrawn.
+        """
+        if prepare.request.may_add_capabilities or prepare.compensation:
+            return
+        if any(map(list_privileges, revision.components)):
+            app = await self._store.apps.get(revision.app)
+            approved = (await self._current(app), await self._latest_stored(app.name))
+            require_approved_privileges(revision, filter(None, approved))
 
     async def renumber_target(self, target: TargetRevision) -> TargetRevision:
         """Give a stored revision a new number, so that its instances can start next to those that exist."""

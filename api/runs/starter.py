@@ -26,7 +26,7 @@ from temporalio.service import RPCError, RPCStatusCode
 
 from activities.options import WORKFLOW_TASK_TIMEOUT
 from iarnet.errors import ChangeInProgress, Conflict
-from iarnet.models.access import ACTOR_MEMO_KEY
+from iarnet.models.access import ACTOR_MEMO_KEY, Principal, Resource
 from iarnet.models.control import AdoptRequest
 from iarnet.models.reconciliation import ReconcileRequest
 from iarnet.models.workflow_io import (
@@ -37,6 +37,7 @@ from iarnet.models.workflow_io import (
 )
 from iarnet.runtime import fault_injection
 from iarnet.store.base import DeploymentRepository
+from iarnet.store.project_repository import ProjectRepository
 
 _APP_ATTRIBUTE = SearchAttributeKey.for_keyword("IarnetApp")
 _CAUSE_ATTRIBUTE = SearchAttributeKey.for_keyword("IarnetCause")
@@ -72,6 +73,8 @@ class WorkflowStarter:
     node: str
     ui: str
     actor: str
+    principal: Principal
+    projects: ProjectRepository
 
     async def import_app(self, request: ImportRequest, ref: str) -> RunAccepted:
         """Start an import, or join the running import of the same ref."""
@@ -95,17 +98,25 @@ class WorkflowStarter:
     async def plan(self, request: ChangeRequest) -> RunAccepted:
         """Start a `PlanChange` workflow."""
         run_id = f"plan.{request.app}.{secrets.token_hex(6)}"
+        request = await self._with_permissions(request)
         return await self._start("PlanChange", request, run_id, request.app, request.cause, f"plan {request.app}")
 
     async def change(self, kind: str, request: ChangeRequest) -> RunAccepted:
         """Start a change of `kind` `DeployApp`, `StopApp` or `DeleteApp`. Raises `ChangeInProgress`."""
         run_id, summary = f"change.{request.app}", f"{request.cause} {request.app}"
+        request = await self._with_permissions(request)
         while True:
             try:
                 return await self._start(kind, request, run_id, request.app, request.cause, summary)
             except WorkflowAlreadyStartedError as error:
                 if not await self._wait_until_closed(request.app, error):
                     raise self._in_progress_error(request.app, error) from None
+
+    async def _with_permissions(self, request: ChangeRequest) -> ChangeRequest:
+        """Add what planning must know about the caller. A stored request that is repeated does not keep its own."""
+        project = await self.projects.find_project(Resource(kind="app", name=request.app))
+        may_add = self.principal.is_allowed("app.add_capabilities", project)
+        return request.model_copy(update={"may_add_capabilities": may_add})
 
     async def _wait_until_closed(self, app: str, error: WorkflowAlreadyStartedError) -> bool:
         """Wait for a run whose deployment is recorded as finished, and return whether it closed.

@@ -30,10 +30,17 @@ from iarnet.builds.image_tags import downloads_image_name, name_built_image
 from iarnet.builds.inputs import BuildInputs, open_build_inputs, split_overlay_build
 from iarnet.docker_engine.client import EngineAddress, connect_docker_engine
 from iarnet.docker_engine.image_ownership import APP_LABEL, BORROWED_IMAGE_PREFIX, describe_engine_image
-from iarnet.docker_engine.registries import CredentialLookup, find_no_credential, push_image
+from iarnet.docker_engine.registries import (
+    CredentialLookup,
+    PullCheck,
+    allow_any_pull,
+    find_no_credential,
+    push_image,
+)
 from iarnet.errors import BuildFailed, Conflict, IarnetError, ImageUnavailable, ProviderError, ProviderUnavailable
 from iarnet.models.component import BuildSpec
 from iarnet.models.image import BuildRequest, BuildResult
+from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.models.registry import ImageDescription
 from iarnet.observability.tracing import trace_methods
 from iarnet.providers.base import ImageNamespace
@@ -66,6 +73,7 @@ class DockerBuilder:
         clock: Provides the modification time of the files in the context.
         allowlist: The private registries from which images may be pulled.
         credentials: Finds the stored credentials for base images and pushes.
+        check_pull: Checks the base images that the engine has already pulled.
         frontends: Allowed Dockerfile frontends besides Docker's own.
         network: Network mode of the build steps.
         args: Build arguments, passed to the Dockerfiles that declare them.
@@ -89,6 +97,7 @@ class DockerBuilder:
         clock: Callable[[], datetime],
         allowlist: HostAllowlist = NO_PRIVATE_HOSTS,
         credentials: CredentialLookup = find_no_credential,
+        check_pull: PullCheck = allow_any_pull,
         frontends: Collection[str] = (),
         network: str = "",
         args: Mapping[str, str] | None = None,
@@ -104,7 +113,7 @@ class DockerBuilder:
         self._namespace = namespace
         self._address, self._sources, self._clock = address, sources, clock
         self._architectures = ImageArchitectures(address, allowlist, credentials, clock)
-        self._credentials = credentials
+        self._credentials, self._check_pull = credentials, check_pull
         self._downloader, self._allowlist, self._frontends = downloader, allowlist, frontends
         self._network, self._args, self._base_images = network, dict(args or {}), dict(base_images or {})
         self._ca_bundle, self._proxy, self._timeout_s, self._redact = ca_bundle, proxy, timeout_s, redact
@@ -177,7 +186,7 @@ class DockerBuilder:
 
     async def push_image(self, image: str, target: str) -> None:
         """Push an image under the name `target`. See `ImagePublisher`."""
-        credential = await self._credentials(target)
+        credential = await self._credentials(target, DEFAULT_PROJECT)
         async with self._locks.setdefault(target, asyncio.Lock()), connect_docker_engine(self._address) as engine:
             await push_image(engine, image, target, credential)
 
@@ -242,6 +251,7 @@ class DockerBuilder:
                 platform=platform,
                 allowlist=self._allowlist,
                 credentials=self._credentials,
+                check_pull=self._check_pull,
                 log=log,
                 namespace=self._namespace,
             )
@@ -290,7 +300,9 @@ class DockerBuilder:
 
     def _build_options(self, request: BuildRequest, dockerfile: AdaptedDockerfile) -> dict[str, Any]:
         args = {k: v for k, v in self._args.items() if k in dockerfile.declared} | request.build.args
-        args[_CACHE_NAMESPACE_ARG] = f"{self._namespace.name}.{request.app}" if self._namespace else request.app
+        # An application's name can pass to another project, and no name contains these separators.
+        owner = request.app if request.project == DEFAULT_PROJECT else f"{request.app}_{request.project}"
+        args[_CACHE_NAMESPACE_ARG] = f"{self._namespace.name}.{owner}" if self._namespace else owner
         args.pop(FRONTEND_ARG, None)  # if it is allowed, it has become the `syntax` directive
         if self._proxy:
             args |= dict.fromkeys(_PROXY_VARIABLES, self._proxy)
@@ -318,7 +330,7 @@ class DockerBuilder:
             preamble=DockerfileStagePreamble(_CA_FILE, _CA_TARGET, _CA_VARIABLES) if self._ca_bundle else None,
             platform=platform,
             downloads_image=self._name_downloads(request),
-            cache_scope=self._namespace.name if self._namespace else "",
+            cache_scope=f"{self._namespace.name}{request.cache_scope}" if self._namespace else request.cache_scope,
         )
         parsed = await asyncio.to_thread(read_dockerfile, text, options.where)
         # The first pass finds the images. The second can use their environment variables in `ADD` URLs.

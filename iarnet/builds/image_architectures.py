@@ -9,6 +9,7 @@ from iarnet.docker_engine.client import DockerEngineClient, EngineAddress, conne
 from iarnet.docker_engine.registries import CredentialLookup, inspect_distribution, require_allowed_registry
 from iarnet.errors import IarnetError
 from iarnet.models.image import is_image_name
+from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.runtime.ssrf_guard import HostAllowlist
 
 # A failover waits for the lookup, and registries limit the rate of requests.
@@ -56,7 +57,7 @@ class ImageArchitectures:
         expiry, found = now + _FAILURE_TTL, set[str]()
         try:
             await require_allowed_registry(image, self._allowlist)
-            manifest = await inspect_distribution(engine, image, await self._credentials(image))
+            manifest = await inspect_distribution(engine, image, await self._credentials(image, DEFAULT_PROJECT))
             found = {each["architecture"] for each in manifest.get("Platforms") or () if each["os"] == "linux"}
             expiry = now + _ANSWER_TTL
         finally:

@@ -12,6 +12,7 @@ from iarnet.docker_engine.client import DockerEngineClient
 from iarnet.docker_engine.image_ownership import find_image_access_problem
 from iarnet.docker_engine.registries import (
     CredentialLookup,
+    PullCheck,
     inspect_distribution,
     pull_image,
     require_allowed_registry,
@@ -53,10 +54,11 @@ class ImageResolver:
         platform: str,
         allowlist: HostAllowlist,
         credentials: CredentialLookup,
+        check_pull: PullCheck,
         log: BuildLog,
         namespace: ImageNamespace | None = None,
     ) -> None:
-        self._namespace = namespace
+        self._namespace, self._check_pull = namespace, check_pull
         self._engine, self._request, self._platform = engine, request, platform
         self._allowlist, self._credentials, self._log = allowlist, credentials, log
         self._resolved: dict[ImageUse, ResolvedImage] = {}
@@ -114,13 +116,16 @@ class ImageResolver:
                 raise ImageUnavailable(f"The peer does not have the image for {platform}.")
             return reference, pinned
         image = await self._inspect(use.name)
+        if image and image.get("RepoDigests"):
+            await self._check_pull(use.name, self._request.project)
         if image is None and not use.platform:
             image = await self._pull(use.name, "")
         if image and _is_for_platform(image, platform):
             return use.name, image
         # By digest, because pulling the tag would replace the image that other applications run.
         await self._require_allowed_registry(use.name)
-        found = await inspect_distribution(self._engine, use.name, await self._credentials(use.name))
+        credential = await self._credentials(use.name, self._request.project)
+        found = await inspect_distribution(self._engine, use.name, credential)
         manifest = found["Descriptor"]
         reference = f"{parse_repository_tag(use.name.partition('@')[0])[0]}@{manifest['digest']}"
         is_single = manifest["mediaType"] in _SINGLE_PLATFORM_TYPES
@@ -132,7 +137,8 @@ class ImageResolver:
     async def _pull(self, reference: str, platform: str) -> dict[str, Any] | None:
         await self._require_allowed_registry(reference)
         self._log.add_message({"status": f"Pulling {reference}"})
-        await pull_image(self._engine, reference, platform, credential=await self._credentials(reference))
+        credential = await self._credentials(reference, self._request.project)
+        await pull_image(self._engine, reference, platform, credential=credential)
         return await self._inspect(reference)
 
     async def _require_allowed_registry(self, reference: str) -> None:

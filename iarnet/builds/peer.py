@@ -13,6 +13,7 @@ from iarnet.builds.inputs import open_build_inputs, split_overlay_build
 from iarnet.docker_engine.registries import CredentialLookup
 from iarnet.errors import BuildFailed, Forbidden, IarnetError, NotFound
 from iarnet.models.image import BuildRequest, BuildResult, PeerBuildRequest
+from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.models.registry import ImageDescription
 from iarnet.providers.base import PeerBuilds
 from iarnet.sources.base import SourceStore
@@ -85,7 +86,7 @@ class PeerBuilder:
 
     async def push_image(self, image: str, target: str) -> None:
         """Let the peer push a built image under the name `target`. See `ImagePublisher`."""
-        await self.peer.push_image(image, target, await self.credentials(target))
+        await self.peer.push_image(image, target, await self.credentials(target, DEFAULT_PROJECT))
 
     def export_image(self, image: str) -> AsyncGenerator[bytes, None]:
         """Stream a built image as a `docker save` archive."""

@@ -10,8 +10,10 @@ from weakref import WeakValueDictionary
 from iarnet.builds.docker import DockerBuilder
 from iarnet.builds.peer import PeerBuilder
 from iarnet.docker_engine.client import EngineAddress
-from iarnet.errors import ImageUnavailable, PrerequisiteMissing, ProviderUnavailable
-from iarnet.models.image import BuildRequest, BuildResult, can_execute, is_locally_built
+from iarnet.docker_engine.image_ownership import APP_LABEL
+from iarnet.docker_engine.registries import PullCheck, allow_any_pull
+from iarnet.errors import ImageUnavailable, PrerequisiteMissing, ProviderRefused, ProviderUnavailable
+from iarnet.models.image import BuildRequest, BuildResult, can_execute, is_image_name, is_locally_built
 from iarnet.models.registry import ImageDescription
 
 
@@ -38,13 +40,16 @@ class BuilderPool:
     Args:
         create: Returns the builder for an engine.
         list_remote: Returns the registered engines and those of peers, in order of preference.
+        check_pull: Checks the images that come from a registry.
     """
 
     def __init__(
         self,
         create: Callable[[EngineAddress], DockerBuilder],
         list_remote: Callable[[], Awaitable[Sequence[BuildEngine]]],
+        check_pull: PullCheck = allow_any_pull,
     ) -> None:
+        self._check_pull = check_pull
         self._create = create
         self._list_remote = list_remote
         self._local: BuildEngine | None = None
@@ -109,6 +114,29 @@ class BuilderPool:
         """Describe an image, or return None if no engine has it."""
         holder = await self._find_holder(image)
         return await holder.describe_image(image) if holder else None
+
+    async def require_image_access(self, image: str, *, app: str, project: str) -> None:
+        """Check an image before it is sent anywhere, because a peer that receives it may not refuse it.
+
+        Raises:
+            ProviderRefused: The image was built for another application, or is named by its ID.
+            IarnetError: The project could not pull it; see `PullAccess`.
+        """
+        is_private, found = is_locally_built(image), None
+        if not is_image_name(image):
+            raise ImageUnavailable(f"{image!r} is not a valid image name.", where=image, hint="Check the name.")
+        with suppress(ProviderUnavailable):  # an engine that is down hands out nothing
+            if not is_private and (holder := await self._find_holder(image)):
+                found = await holder.describe_image(image)
+                is_private = found is None or found.labels.get(APP_LABEL, app) != app
+        if is_private:
+            raise ProviderRefused(
+                f"{image} is an image ID, or was built for another application and is private to it.",
+                where=image,
+                hint="Use the name of an image from a registry.",
+            )
+        if found is None or found.is_pulled:
+            await self._check_pull(image, project)
 
     async def push_image(self, image: str, target: str) -> None:
         """Push an image from the engine that has it. See `ImagePublisher`."""

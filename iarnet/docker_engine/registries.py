@@ -25,8 +25,11 @@ from iarnet.errors import (
 from iarnet.models.registry import DOCKER_HUB, RegistryCredential, parse_registry
 from iarnet.runtime.ssrf_guard import HostAllowlist, resolve_host_addresses
 
-CredentialLookup = Callable[[str], Awaitable[RegistryCredential | None]]
-"""Returns the stored credential for the registry of an image name."""
+CredentialLookup = Callable[[str, str], Awaitable[RegistryCredential | None]]
+"""Given an image name and a project, returns the project's credential for the image's registry."""
+
+PullCheck = Callable[[str, str], Awaitable[None]]
+"""Given an image name and a project, raises an `IarnetError` unless the project could pull the image by itself."""
 
 _AUTH_HEADER = "X-Registry-Auth"
 _PUSH_ATTEMPTS = 3
@@ -34,8 +37,12 @@ _TAG_REMOVED = re.compile(r"does not exist locally|tag does not exist")
 _DENIED = re.compile(r"unauthorized|denied|no basic auth credentials|authentication required", re.IGNORECASE)
 
 
-async def find_no_credential(image: str) -> None:
+async def find_no_credential(image: str, project: str) -> None:
     """Return None. This is the `CredentialLookup` of a caller that has no stored credentials."""
+
+
+async def allow_any_pull(image: str, project: str) -> None:
+    """Do nothing. This is the `PullCheck` of a caller that has no stored credentials."""
 
 
 async def require_allowed_registry(image: str, allowlist: HostAllowlist) -> None:

@@ -6,6 +6,7 @@ from pydantic import Field
 
 from iarnet.models.base import AppName, ComponentName, Value
 from iarnet.models.component import BuildSpec
+from iarnet.models.project import DEFAULT_PROJECT, ProjectName
 
 _LOCALLY_BUILT = re.compile(r"(?:(?:index\.)?docker\.io/)?iarnet/[a-z0-9-]+:[0-9a-f]{16}")
 
@@ -35,7 +36,8 @@ def can_execute(provider_architecture: str, image_architecture: str) -> bool:
 class BuildRequest(Value):
     """A request to build a component from `tree` and tag it with the content-derived name `image`.
 
-    It is built once for each of `architectures`, or for that of any engine if there are none.
+    It is built once for each of `architectures`, or for that of any engine if there are none. `project` and
+    `cache_scope` are set when the build starts. Builds share cached steps only if they have the same scope.
     """
 
     app: AppName
@@ -45,6 +47,8 @@ class BuildRequest(Value):
     build: BuildSpec
     image: str
     architectures: tuple[str, ...] = ()
+    project: ProjectName = DEFAULT_PROJECT
+    cache_scope: str = Field(default="", pattern=r"^([0-9a-f]{16})?$")
 
 
 class PeerBuildRequest(Value):

@@ -11,6 +11,7 @@ from iarnet.models.devices import MAX_PROBLEM_LENGTH, DeviceGrants, DeviceNeeds
 from iarnet.models.hashing import compute_hash
 from iarnet.models.listen_address import HostIp
 from iarnet.models.preemption import Preemption, Priority
+from iarnet.models.project import DEFAULT_PROJECT, ProjectName
 from iarnet.models.resources import Resources
 from iarnet.models.virtual_machine import VmOptions
 from iarnet.models.volume import build_volume_key, parse_image_volume_key
@@ -40,7 +41,8 @@ class InstanceSpec(Value):
     from which of the borrower's allocations a task takes its resources. A peer refuses to create an instance for
     which it quotes more than `max_price`. `devices` are those that the ledger has granted; the owner of a peer's
     provider replaces them with its own choice for `device_needs`.
-    `priority`, `preemptible` and `is_claim` are those of a task, for the ledger of a peer.
+    `priority`, `preemptible` and `is_claim` are those of a task, for the ledger of a peer. `project` selects the
+    registry credential, and the network of a task.
     """
 
     name: str = Field(pattern=r"^[a-z0-9][a-z0-9-]{0,120}$")
@@ -80,6 +82,7 @@ class InstanceSpec(Value):
     priority: Priority = 0
     preemptible: bool = True
     is_claim: bool = False
+    project: ProjectName = DEFAULT_PROJECT
 
     @property
     def spec_hash(self) -> str:
@@ -101,6 +104,11 @@ class InstanceSpec(Value):
         """Return whether the instance must not run again: a job has succeeded, or a task has exited in any way."""
         is_final = instance.exit_code == 0 or is_task_app(self.app)
         return self.kind == "job" and instance.state == "exited" and is_final
+
+    @property
+    def network_project(self) -> str:
+        """The project whose task network the instance joins. An application has one network, whatever its project."""
+        return self.project if is_task_app(self.app) else DEFAULT_PROJECT
 
     @property
     def cpu_limit_millis(self) -> int:

@@ -28,6 +28,8 @@ MAX_NETWORK_SIZE = 250
 """The most instances or service addresses in a network, which bounds its share of the owner's address pool."""
 MAX_PEER_TASKS = 100
 """The most tasks that one member may run on another. Each keeps a stream open, and a member may have 256."""
+MAX_PEER_TASK_NETWORKS = 8
+"""The most task networks, one per project, that one member may have on a provider of another."""
 MAX_EPOCH = 2**62
 VOLUME_KEY = re.compile(r"[a-z0-9][a-z0-9-]{0,39}/[a-z0-9][a-z0-9.-]{0,79}")
 
@@ -37,7 +39,7 @@ _SPEC_FIELDS = (
     *("aliases", "gateway_hosts", "network_size", "files", "container", "secret_versions"),
     *("workload", "vm", "task_files", "allocation", "device_needs"),
     "devices",  # never used: the owner replaces them with its own grants
-    *("priority", "preemptible", "is_claim", "max_price"),
+    *("priority", "preemptible", "is_claim", "project", "max_price"),
 )
 _VOLUME_FIELDS = ("name", "path", "read_only", "owner_component", "seed", "concurrent", "key")
 _MAX_VOLUMES = 32
@@ -89,6 +91,11 @@ def find_component_refusal(component: Component | InstanceSpec) -> Refusal | Non
 def find_spec_refusal(spec: InstanceSpec) -> Refusal | None:
     """Return the first reason for which no peer would run an instance, or None."""
     return find_component_refusal(spec) or next(_check_spec(spec), None)
+
+
+def is_safe_sysctl(name: str) -> bool:
+    """Return whether a sysctl only tunes the connections of its own container."""
+    return _SYSCTL.fullmatch(name) is not None
 
 
 def find_probe_refusal(check: HealthCheck) -> Refusal | None:
@@ -145,7 +152,7 @@ def _check_container(options: ContainerOptions) -> Iterator[Refusal]:
         elif name == "nofile" and not all(0 <= value <= _MAX_OPEN_FILES for value in (limit.soft, limit.hard)):
             yield Refusal("container.ulimits", f"more than {_MAX_OPEN_FILES} open files")
     for name in options.sysctls:
-        if not _SYSCTL.fullmatch(name):
+        if not is_safe_sysctl(name):
             yield Refusal("container.sysctls", f"the sysctl {name[:100]}")
 
 

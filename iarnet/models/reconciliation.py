@@ -6,6 +6,7 @@ from pydantic import Field
 
 from iarnet.models.base import Value, WorkflowRequest
 from iarnet.models.instance import Instance
+from iarnet.models.project import DEFAULT_PROJECT
 
 ManagedResourceKind = Literal["instance", "network", "volume", "gateway"]
 
@@ -16,6 +17,7 @@ class ManagedResource(Value):
     Attributes:
         id: The provider's ID of the resource.
         name: The instance name, `{component}/{volume}` for a volume, or the provider ID for a gateway.
+        project: For a network of tasks, the project whose tasks use it.
         misnamed: The resource does not have the name under which a deployment would look it up.
     """
 
@@ -24,6 +26,7 @@ class ManagedResource(Value):
     name: str
     app: str = ""
     component: str = ""
+    project: str = DEFAULT_PROJECT
     misnamed: bool = False
     instance: Instance | None = None
 

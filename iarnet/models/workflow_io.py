@@ -80,6 +80,7 @@ class ChangeRequest(WorkflowRequest):
     deployment may leave data behind. `restart` names components whose instances are replaced even if they are
     unchanged; they get the current values of their secrets. `force` replaces the components that wait for an
     unreachable provider. A change adds to `refusals` when it plans again because a peer has refused its part.
+    `may_add_capabilities` is set by the node from the caller's permissions. A caller of Temporal has them all.
     """
 
     app: AppName
@@ -100,6 +101,7 @@ class ChangeRequest(WorkflowRequest):
     keep_data: bool = True
     orphan_volumes: bool = False
     force: bool = False
+    may_add_capabilities: bool = True
     request_id: str = ""
 
     def to_analyze_request(self, commit: str) -> AnalyzeRequest:

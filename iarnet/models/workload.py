@@ -5,7 +5,7 @@ from typing import Literal
 WorkloadType = Literal["container", "process", "vm"]
 
 TASK_APP = "iarnet-tasks"
-"""The application name of every task's instance, so that tasks share one network, namespace or lease per provider."""
+"""The application name of every task's instance, so that tasks share one namespace or lease per provider."""
 
 TASK_EPOCH = 1
 """The epoch of every call for a task. An attempt has its own instance name, so nothing needs fencing."""

@@ -23,6 +23,7 @@ from iarnet.models.instance import (
     OutputChunk,
     ProbeResult,
 )
+from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.models.provider import ProviderEvent, ProviderHealth, ProviderInfo, ProviderRegistration, UsageSample
 from iarnet.models.reconciliation import ManagedResource
 from iarnet.models.registry import ImageDescription, RegistryCredential
@@ -351,8 +352,10 @@ class Provider(Protocol):
 class ImageStore(Protocol):
     """Images that are fetched before an instance starts. Declared by `capabilities.image_store`."""
 
-    async def ensure_image(self, image: str, source: ImageSource | None = None) -> None:
-        """Make the image available: use the local copy, else load it from `source`, else pull it.
+    async def ensure_image(
+        self, image: str, source: ImageSource | None = None, project: str = DEFAULT_PROJECT
+    ) -> None:
+        """Make the image available: use the local copy, else load it from `source`, else pull it for `project`.
 
         Raises:
             ImageUnavailable: The image could not be loaded or pulled.
@@ -361,6 +364,15 @@ class ImageStore(Protocol):
 
     async def list_image_volume_paths(self, image: str) -> list[str] | None:
         """Return the paths at which instances of the image get image volumes, or None if it is not present."""
+        ...
+
+
+@runtime_checkable
+class ImageAccess(Protocol):
+    """An image source that also knows who may use an image."""
+
+    async def require_image_access(self, image: str, *, app: str, project: str) -> None:
+        """Raise an `IarnetError` unless an application, or a task, may run an image that it does not build."""
         ...
 
 

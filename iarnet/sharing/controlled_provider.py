@@ -8,6 +8,7 @@ from iarnet.errors import IarnetError
 from iarnet.models.component import HealthCheck
 from iarnet.models.edge import DependencyCondition
 from iarnet.models.instance import Instance, InstanceSpec, ListeningSocket, LogLine, LogQuery, ProbeResult
+from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.models.provider import ProviderEvent, ProviderHealth, UsageSample
 from iarnet.models.reconciliation import ManagedResource
 from iarnet.models.resources import Capacity
@@ -34,7 +35,9 @@ class ControlledProvider:
         """Return the scope's share."""
         return await self._provider.capacity()
 
-    async def ensure_image(self, image: str, source: ImageSource | None = None) -> None:
+    async def ensure_image(
+        self, image: str, source: ImageSource | None = None, project: str = DEFAULT_PROJECT
+    ) -> None:
         """Load or pull an image into the scope."""
         await self._provider.ensure_image(image, source)
 

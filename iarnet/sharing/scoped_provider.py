@@ -6,7 +6,7 @@ from collections.abc import AsyncGenerator, AsyncIterator, Coroutine, Mapping, S
 from contextlib import AbstractAsyncContextManager
 from typing import IO, Any, TypeVar
 
-from iarnet.errors import IarnetError, InvalidInput, PortTaken, ProviderRefused, SpecMismatch
+from iarnet.errors import IarnetError, InsufficientCapacity, InvalidInput, PortTaken, ProviderRefused, SpecMismatch
 from iarnet.models.allocation import is_allocation_name
 from iarnet.models.component import HealthCheck
 from iarnet.models.devices import NO_DEVICE_NEEDS, DeviceGrant, DeviceNeeds
@@ -16,6 +16,7 @@ from iarnet.models.network import Member
 from iarnet.models.peer_workloads import (
     MAX_EPOCH,
     MAX_NETWORK_SIZE,
+    MAX_PEER_TASK_NETWORKS,
     VOLUME_KEY,
     Refusal,
     describe_shared_capabilities,
@@ -23,6 +24,7 @@ from iarnet.models.peer_workloads import (
     find_spec_refusal,
     is_offered,
 )
+from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.models.provider import ProviderEvent, ProviderHealth, UsageSample
 from iarnet.models.reconciliation import ManagedResource
 from iarnet.models.resources import Capacity, Resources
@@ -241,6 +243,7 @@ class MemberScope:
                 return existing  # a task runs once, and its resources may have been freed
             if existing is None:
                 self._require_price(spec.resources, spec.max_price, spec.component)
+                await self._require_network_slot(spec)
             # Only this ledger picks devices, whichever the borrower names.
             devices = await accounting.reserve(lease, spec, exists=existing is not None)
             spec = spec.model_copy(update={"devices": devices})
@@ -266,6 +269,18 @@ class MemberScope:
                 raise
             await self.leases.activate(lease.id, spec.epoch)
             return instance
+
+    async def _require_network_slot(self, spec: InstanceSpec) -> None:
+        """Limit the task networks of a borrower, which names its projects freely, to spare the address pool."""
+        if spec.network_project == DEFAULT_PROJECT:
+            return
+        projects = {each.project for each in await self.partition.list_objects(spec.app, "network")}
+        if spec.project not in projects and len(projects) >= MAX_PEER_TASK_NETWORKS:
+            raise InsufficientCapacity(
+                f"Node {self.leases.policy.node} allows each peer {MAX_PEER_TASK_NETWORKS} task networks.",
+                where=self.scope.provider_id,
+                hint="Wait until the tasks of another project have ended.",
+            )
 
     async def _require_free_ports(self, spec: InstanceSpec) -> None:
         """Refuse a port that is in use on another address, such as `::1` next to a service on 127.0.0.1."""
@@ -302,7 +317,9 @@ class ScopedProvider:
         devices = await self._leases.accounting.list_devices(self._scope.scope)
         return Capacity(total=total, used=total.minus(available), available=available, devices=devices)
 
-    async def ensure_image(self, image: str, source: ImageSource | None = None) -> None:
+    async def ensure_image(
+        self, image: str, source: ImageSource | None = None, project: str = DEFAULT_PROJECT
+    ) -> None:
         """Load or pull an image into the scope."""
         self._scope.require_offered()
         self._leases.schedule_image_cleanup(self._scope.scope)  # postpones one that is about to run

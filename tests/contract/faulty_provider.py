@@ -3,6 +3,8 @@
 from collections.abc import Awaitable, Callable
 from typing import Any, Literal, TypeVar
 
+from iarnet.models.project import DEFAULT_PROJECT
+
 from iarnet.errors import Conflict, ProviderError, ProviderUnavailable
 from iarnet.models.component import HealthCheck
 from iarnet.models.edge import DependencyCondition
@@ -45,8 +47,10 @@ class FaultyProvider:
             self._fail_next_start = False
             raise ProviderUnavailable("the connection broke")
 
-    async def ensure_image(self, image: str, source: ImageSource | None = None) -> None:
-        await self._with_fault(lambda: self.inner.ensure_image(image, source))
+    async def ensure_image(
+        self, image: str, source: ImageSource | None = None, project: str = DEFAULT_PROJECT
+    ) -> None:
+        await self._with_fault(lambda: self.inner.ensure_image(image, source, project))
 
     async def deploy(self, spec: InstanceSpec) -> Instance:
         return await self._with_fault(lambda: self._deploy(spec))

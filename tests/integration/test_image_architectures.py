@@ -13,6 +13,7 @@ from pathlib import Path
 
 import httpx
 import pytest
+from iarnet.models.project import DEFAULT_PROJECT
 
 from activities.planning import PlanningActivities
 from activities.prepare.host_ports import HostPortAllocator
@@ -179,7 +180,9 @@ async def is_offered_to_peer(builder: DockerBuilder, image: str, architecture: s
     answers = []
 
     class Owner(MemoryProvider):
-        async def ensure_image(self, image: str, source: ImageSource | None = None) -> None:
+        async def ensure_image(
+            self, image: str, source: ImageSource | None = None, project: str = DEFAULT_PROJECT
+        ) -> None:
             answers.append(source is not None and await source.has_image(image))
 
     async with create_peer_pair() as pair:

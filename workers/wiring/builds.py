@@ -7,18 +7,21 @@ from iarnet.builds.peer import PeerBuilder
 from iarnet.builds.pool import BuildEngine, BuilderPool
 from iarnet.config.settings import Settings
 from iarnet.docker_engine.client import EngineAddress
+from iarnet.docker_engine.registries import PullCheck
 from iarnet.models.image import PeerBuildRequest
 from iarnet.models.provider import ProviderInfo
 from iarnet.network.base import PeerCalls, PeerMethods
 from iarnet.providers.base import ImageNamespace, Providers
 from iarnet.providers.docker.provider import DockerProvider
 from iarnet.registries.credentials import RegistryCredentials
+from iarnet.registries.pull_access import PullAccess
 from iarnet.runtime.ssrf_guard import HostAllowlist
 from iarnet.secrets.encrypted_store import EncryptedSecretStore
 from iarnet.sharing.scoped_provider import MemberScopes
 from iarnet.sources.base import SourceStore
 from iarnet.store.base import Clock, Store
 from workers.wiring.analysis import create_downloader
+from workers.wiring.registries import create_registry_client
 
 
 def create_builder_pool(
@@ -45,11 +48,19 @@ def create_builder_pool(
                 addresses.append((info, create_peer_builder(settings, sources, secrets, clock, calls, info)))
         return [BuildEngine(info.id, address, info.architecture, info.id in active) for info, address in addresses]
 
-    return BuilderPool(partial(create_builder, settings, sources, secrets, clock), list_remote_engines)
+    check_pull = PullAccess(create_registry_client(settings, secrets)).require
+    create = partial(create_builder, settings, sources, secrets, clock, check_pull=check_pull)
+    return BuilderPool(create, list_remote_engines, check_pull)
 
 
 def create_builder(
-    settings: Settings, sources: SourceStore, secrets: EncryptedSecretStore, clock: Clock, address: EngineAddress
+    settings: Settings,
+    sources: SourceStore,
+    secrets: EncryptedSecretStore,
+    clock: Clock,
+    address: EngineAddress,
+    *,
+    check_pull: PullCheck,
 ) -> DockerBuilder:
     """Create the image builder of an engine, with the configured limits."""
     builds = settings.builds
@@ -60,6 +71,7 @@ def create_builder(
         clock=clock,
         allowlist=HostAllowlist(builds.allowed_hosts),
         credentials=RegistryCredentials(secrets).find,
+        check_pull=check_pull,
         frontends=builds.frontends,
         network=builds.network,
         args=builds.args,

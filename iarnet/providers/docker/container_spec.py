@@ -18,6 +18,7 @@ from iarnet.providers.docker.names import DockerNames, bridge_name
 
 OWNER_LABEL = "iarnet.owner"
 APP_LABEL = "iarnet.app"
+PROJECT_LABEL = "iarnet.project"
 NAME_LABEL = "iarnet.name"
 COMPONENT_LABEL = "iarnet.component"
 REVISION_LABEL = "iarnet.revision"
@@ -106,7 +107,7 @@ def container_config(
         | {"Mounts": _mounts(spec, names, mounts)},
     }
     if spec.container.network == "app":
-        joined = {names.network(spec.app): {"Aliases": list(spec.aliases)}}
+        joined = {names.network(spec.app, spec.network_project): {"Aliases": list(spec.aliases)}}
         body["NetworkingConfig"] = {"EndpointsConfig": joined}
     return {key: value for key, value in body.items() if value is not None}
 
@@ -246,7 +247,7 @@ def _network_options(spec: InstanceSpec, names: DockerNames, addresses: Mapping[
         name: addresses[index] for name, index in spec.gateway_hosts.items() if not is_ipv4_address(name)
     }
     return {
-        "NetworkMode": names.network(spec.app),
+        "NetworkMode": names.network(spec.app, spec.network_project),
         "ExtraHosts": [f"{name}:{address}" for name, address in (options.extra_hosts | gateway_hosts).items()],
         "Dns": list(options.dns),
         "DnsSearch": list(options.dns_search),

@@ -13,6 +13,7 @@ from iarnet.docker_engine.registries import (
     require_allowed_registry,
 )
 from iarnet.errors import ImageUnavailable, NotFound, ProviderError, ProviderUnavailable
+from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.models.registry import parse_registry
 from iarnet.providers.base import ImageSource
 from iarnet.providers.capabilities import can_supply_image
@@ -52,12 +53,18 @@ class ImageFetcher:
         self._locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
 
     async def ensure(
-        self, image: str, source: ImageSource | None, allowlist: HostAllowlist | None = None, architecture: str = ""
+        self,
+        image: str,
+        source: ImageSource | None,
+        allowlist: HostAllowlist | None = None,
+        architecture: str = "",
+        *,
+        project: str = DEFAULT_PROJECT,
     ) -> None:
         """Load the image from `source` or pull it, unless the engine has it.
 
         `allowlist` holds the private registries that may be used; None allows all, for an image of the node's own.
-        `architecture` is the engine's, if known.
+        `architecture` is the engine's, if known. A pull uses the credential of `project`.
 
         Raises:
             ImageUnavailable: The image can't be loaded or pulled.
@@ -74,7 +81,7 @@ class ImageFetcher:
                 return
             if allowlist is not None:
                 await require_allowed_registry(image, allowlist)
-            await self.pull(image)
+            await self.pull(image, project=project)
 
     def lock(self, image: str) -> asyncio.Lock:
         """Return the lock that is held while an image name is fetched."""
@@ -89,9 +96,9 @@ class ImageFetcher:
                 hint="Rebuild the image.",
             )
 
-    async def pull(self, image: str, *, anonymous: bool = False) -> None:
-        """Pull an image, with a stored credential or `docker login` unless `anonymous`. Raises like `ensure`."""
-        credential = None if anonymous else await self._credentials(image)
+    async def pull(self, image: str, *, anonymous: bool = False, project: str = DEFAULT_PROJECT) -> None:
+        """Pull an image, with the project's credential or `docker login` unless `anonymous`. Raises like `ensure`."""
+        credential = None if anonymous else await self._credentials(image, project)
         try:
             async with asyncio.timeout(self._pull_timeout_s):
                 await pull_image(self._engine, image, credential=credential, anonymous=anonymous)

@@ -7,6 +7,7 @@ from typing import Any
 
 from iarnet.docker_engine.client import DockerEngineClient, none_if_not_found
 from iarnet.errors import Conflict, ProviderError, SpecMismatch
+from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.models.reconciliation import ManagedResource
 from iarnet.providers.docker.container_spec import (
     APP_LABEL,
@@ -14,6 +15,7 @@ from iarnet.providers.docker.container_spec import (
     EPOCH_LABEL,
     NAME_LABEL,
     OWNER_LABEL,
+    PROJECT_LABEL,
     REPLICA_LABEL,
     REVISION_LABEL,
     SPEC_LABEL,
@@ -136,10 +138,16 @@ def _network_resource(listed: dict[str, Any], names: DockerNames) -> ManagedReso
     labels = listed["Labels"] or {}
     if APP_LABEL not in labels:
         return None
-    primary = names.network(labels[APP_LABEL])
+    project = labels.get(PROJECT_LABEL, DEFAULT_PROJECT)
+    primary = names.network(labels[APP_LABEL], project)
     misnamed = not re.fullmatch(rf"{re.escape(primary)}(\.[1-9]\d*)?", listed["Name"])
     return ManagedResource(
-        kind="network", id=listed["Id"], name=listed["Name"], app=labels[APP_LABEL], misnamed=misnamed
+        kind="network",
+        id=listed["Id"],
+        name=listed["Name"],
+        app=labels[APP_LABEL],
+        project=project,
+        misnamed=misnamed,
     )
 
 

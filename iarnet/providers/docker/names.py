@@ -2,6 +2,8 @@
 
 from dataclasses import dataclass
 
+from iarnet.models.project import DEFAULT_PROJECT
+
 
 def bridge_name(network_id: str) -> str:
     """Return the name of the host's interface in a bridge network."""
@@ -18,9 +20,10 @@ class DockerNames:
         """Return the container name of an instance."""
         return f"{instance}.{self.owner}"
 
-    def network(self, app: str) -> str:
-        """Return the name of an application's network."""
-        return f"iarnet-{app}.{self.owner}"
+    def network(self, app: str, project: str = DEFAULT_PROJECT) -> str:
+        """Return the name of an application's network. `project` is `InstanceSpec.network_project`."""
+        # No application's name has an underscore.
+        return f"iarnet-{app}.{self.owner}" if project == DEFAULT_PROJECT else f"iarnet-{app}_{project}.{self.owner}"
 
     def route_container(self, app: str) -> str:
         """Return the name of the short-lived container that adds an application's service addresses."""

@@ -18,8 +18,10 @@ from docker.types import IPAMConfig, IPAMPool
 
 from iarnet.docker_engine.client import DockerEngineClient, none_if_not_found
 from iarnet.errors import Conflict, InsufficientCapacity, ProviderError, SpecMismatch
+from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.models.traffic import AppNetwork
-from iarnet.providers.docker.container_spec import APP_LABEL, OWNER_LABEL
+from iarnet.models.workload import is_task_app
+from iarnet.providers.docker.container_spec import APP_LABEL, OWNER_LABEL, PROJECT_LABEL
 from iarnet.providers.docker.host_network_interfaces import list_ipv4_interfaces
 from iarnet.providers.docker.local_routes import LocalRoutes
 from iarnet.providers.docker.names import DockerNames, bridge_name
@@ -89,16 +91,19 @@ class DockerNetworks:
         self._pool = pool
         self._routes = routes
 
-    async def ensure(self, app: str, address_count: int = 1, network_size: int = 0) -> AppNetwork:
+    async def ensure(
+        self, app: str, address_count: int = 1, network_size: int = 0, project: str = DEFAULT_PROJECT
+    ) -> AppNetwork:
         """Return the application's network, creating it for `network_size` instances if necessary.
 
-        The first service address is the host's address in the network, so a single one needs no route.
+        The first service address is the host's address in the network, so a single one needs no route. `project` is
+        `InstanceSpec.network_project`.
 
         Raises:
             SpecMismatch: An unmanaged network has the same name.
             InsufficientCapacity: The pool has no free subnet, or the subnet has too few service addresses.
         """
-        network = await self._get_or_create(app, subnet_prefix_length(max(network_size, address_count)))
+        network = await self._get_or_create(app, project, subnet_prefix_length(max(network_size, address_count)))
         # The last address of the range is the subnet's broadcast address.
         usable = network.services.num_addresses - 1 if network.services else 0
         addresses = (network.address, *map(str, islice(network.services or (), min(usable, address_count - 1))))
@@ -118,8 +123,8 @@ class DockerNetworks:
         if network and network.services and not {*used}.isdisjoint(map(str, network.services)):
             await self._routes.ensure(app, network.services, network.bridge)
 
-    async def _get_or_create(self, app: str, prefix: int) -> _Network:
-        name = self._names.network(app)
+    async def _get_or_create(self, app: str, project: str, prefix: int) -> _Network:
+        name = self._names.network(app, project)
         if existing := await self._inspect(name):
             return existing
         bridges, others = await self._host_subnets()
@@ -134,7 +139,7 @@ class DockerNetworks:
         ):
             return existing
         for subnet in free_subnets(self._pool, name, [*taken, *bridges], prefix):
-            if created := await self._create(app, subnet) or await self._wait_for_creation(name):
+            if created := await self._create(app, project, subnet) or await self._wait_for_creation(name):
                 return created
         raise InsufficientCapacity(
             f"The pool {self._pool} has no free subnet for network {name}.",
@@ -143,8 +148,14 @@ class DockerNetworks:
         )
 
     async def remove(self, app: str) -> None:
-        """Remove the application's network, if any. Raises `Conflict` while containers are attached."""
-        name = self._names.network(app)
+        """Remove an application's network, or those of all tasks. Raises `Conflict` if containers are attached."""
+        await self._remove(app, self._names.network(app))
+        if is_task_app(app):
+            labels = [f"{OWNER_LABEL}={self._names.owner}", f"{APP_LABEL}={app}", PROJECT_LABEL]
+            for network in await self._engine.query(lambda c: c.networks(filters={"label": labels})):
+                await self._remove(app, network["Name"])
+
+    async def _remove(self, app: str, name: str) -> None:
         if await self._inspect(name) is None:
             return
         await self._routes.remove_container(app)
@@ -190,12 +201,13 @@ class DockerNetworks:
                 return existing
         return None
 
-    async def _create(self, app: str, subnet: IPv4Network) -> _Network | None:
+    async def _create(self, app: str, project: str, subnet: IPv4Network) -> _Network | None:
         """Create the network, or return None if its name or subnet was taken in the meantime."""
         pool = IPAMPool(subnet=str(subnet), iprange=str(next(subnet.subnets())), gateway=str(subnet[1]))
         ipam = IPAMConfig(pool_configs=[pool])
         labels = {OWNER_LABEL: self._names.owner, APP_LABEL: app}
-        name = self._names.network(app)
+        labels |= {} if project == DEFAULT_PROJECT else {PROJECT_LABEL: project}
+        name = self._names.network(app, project)
         try:
             created = await self._engine.call(
                 lambda c: c.create_network(name, "bridge", None, ipam, labels=labels, check_duplicate=True)

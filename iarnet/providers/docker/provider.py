@@ -28,6 +28,7 @@ from iarnet.models.component import HealthCheck
 from iarnet.models.edge import DependencyCondition
 from iarnet.models.image import can_execute
 from iarnet.models.instance import Instance, InstanceSpec, ListeningSocket, LogLine, LogQuery, ProbeResult
+from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.models.provider import ProviderEvent, ProviderHealth, ProviderInfo, UsageSample
 from iarnet.models.reconciliation import ManagedResource
 from iarnet.models.resources import Capacity
@@ -173,12 +174,14 @@ class DockerProvider:
         """Measure the engine's host, or the sum of all containers for a remote engine."""
         return await self._devices.add_to_capacity(await self._sampler.capacity())
 
-    async def ensure_image(self, image: str, source: ImageSource | None = None) -> None:
+    async def ensure_image(
+        self, image: str, source: ImageSource | None = None, project: str = DEFAULT_PROJECT
+    ) -> None:
         """Transfer the image from `source` layer by layer or pull it, unless the engine has it."""
         if self.borrowed_images:
             await self.borrowed_images.ensure(image, source)
         else:
-            await self._images.ensure(image, source, self._allowlist, self.info.architecture)
+            await self._images.ensure(image, source, self._allowlist, self.info.architecture, project=project)
 
     async def deploy(self, spec: InstanceSpec) -> Instance:
         """Adopt the instance's container, or create and start it with its network and volumes."""
@@ -192,10 +195,12 @@ class DockerProvider:
                 return adopted.model_copy(update={"notes": notes})
             return adopted or await self._create(spec)
 
-    async def ensure_network(self, app: str, address_count: int = 1, network_size: int = 0) -> AppNetwork:
-        """Return the application's bridge network, creating it from the pool if necessary."""
+    async def ensure_network(
+        self, app: str, address_count: int = 1, network_size: int = 0, project: str = DEFAULT_PROJECT
+    ) -> AppNetwork:
+        """Return the application's bridge network, or that of a project's tasks, creating it if necessary."""
         async with self._lock(f"network of {app}"):
-            network = await self._networks.ensure(app, address_count, network_size)
+            network = await self._networks.ensure(app, address_count, network_size, project)
             fault_injection.crash_if_fault_armed("network.created")
             return network
 
@@ -481,7 +486,8 @@ class DockerProvider:
         self._require_image_access(spec, image)
         await self._require_architecture(spec, (image or {}).get("Architecture", ""))
         address_count = max(spec.gateway_hosts.values(), default=0) + 1
-        addresses = dict(enumerate((await self.ensure_network(spec.app, address_count, spec.network_size)).addresses))
+        network = await self.ensure_network(spec.app, address_count, spec.network_size, spec.network_project)
+        addresses = dict(enumerate(network.addresses))
         mounts, notes = await self._volumes.ensure(spec, image or {})
         fault_injection.crash_if_fault_armed("volume.created")
         env = {

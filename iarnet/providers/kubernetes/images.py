@@ -21,6 +21,7 @@ from iarnet.errors import (
     ProviderUnavailable,
 )
 from iarnet.models.image import can_execute, is_image_name, is_locally_built
+from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.models.registry import REGISTRY_HINT, ImageDescription, parse_image_reference
 from iarnet.providers.base import ImagePublisher, ImageSource
 from iarnet.registries.client import RegistryClient
@@ -42,12 +43,14 @@ class PodImage:
         volume_paths: The image's `VOLUME` paths, or None if neither an engine nor a registry told them.
         architecture: The `kubernetes.io/arch` that the pod must select, or "" if the image may have several.
         docker_config: The `.dockerconfigjson` of the pull secret, or "" if no credential is stored for the registry.
+        credential_project: The project whose credential that is.
     """
 
     reference: str
     volume_paths: tuple[str, ...] | None = None
     architecture: str = ""
     docker_config: str = field(default="", repr=False)
+    credential_project: str = DEFAULT_PROJECT
 
 
 @dataclass(frozen=True)
@@ -75,12 +78,14 @@ class ClusterImages:
         self._registry = registry
         self._clock = clock
         self._locations: dict[tuple[str, str], _Location] = {}
-        self._answers: dict[tuple[str, str], tuple[float, ImageDescription | None]] = {}
+        self._answers: dict[tuple[str, str, str], tuple[float, ImageDescription | None]] = {}
         self.delivery: Literal["registry", "none"] = "registry" if registry else "none"
         """The provider's `capabilities.image_delivery`."""
         self._locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
 
-    async def ensure(self, image: str, source: ImageSource | None, architecture: str) -> None:
+    async def ensure(
+        self, image: str, source: ImageSource | None, architecture: str, project: str = DEFAULT_PROJECT
+    ) -> None:
         """Make an image pullable: push it from `source` if only that has it. Implements `ImageStore.ensure_image`.
 
         Raises:
@@ -89,30 +94,35 @@ class ClusterImages:
             InvalidUrl: The image is in a private registry that is not allowed.
             ProviderError: The registry is unreachable. The error is retryable.
         """
-        await self._ensure(image, source, architecture)
+        await self._ensure(image, source, architecture, project)
 
-    async def resolve(self, app: str, image: str, architecture: str) -> PodImage:
+    async def resolve(self, app: str, image: str, architecture: str, project: str = DEFAULT_PROJECT) -> PodImage:
         """Return how the pods of an application pull an image. After `ensure`, this sends no request.
 
         Raises:
             ProviderRefused: The image was built for another application.
             IarnetError: As `ensure` without a source.
         """
-        location = self._locations.get((image, architecture)) or await self._ensure(image, None, architecture)
+        location = self._locations.get((image, architecture)) or await self._ensure(
+            image, None, architecture, project
+        )
         self._require_access(app, image, location.description)
-        credential = await self._registries.credentials.find(location.reference)
+        # What the node has pushed is pulled with the node's credential.
+        holder = DEFAULT_PROJECT if location.is_pushed else project
+        credential = await self._registries.credentials.find(location.reference, holder)
         return PodImage(
             location.reference,
             location.description.volume_paths if location.description else None,
             architecture if location.is_pushed else "",
             format_docker_config(credential) if credential else "",
+            holder,
         )
 
     async def list_volume_paths(self, image: str, architecture: str) -> list[str] | None:
         """Return an image's `VOLUME` paths, or None if unknown. Implements `ImageStore.list_image_volume_paths`."""
         location = self._locations.get((image, architecture))
         with suppress(IarnetError):
-            location = location or await self._ensure(image, None, architecture)
+            location = location or await self._ensure(image, None, architecture, DEFAULT_PROJECT)
         return list(location.description.volume_paths) if location and location.description else None
 
     async def is_pushed(self, image: str, architecture: str) -> bool:
@@ -134,16 +144,16 @@ class ClusterImages:
         elif local or not await self._find_copy(image, architecture):
             await self._require_allowed_registry(image)
 
-    async def _ensure(self, image: str, source: ImageSource | None, architecture: str) -> _Location:
+    async def _ensure(self, image: str, source: ImageSource | None, architecture: str, project: str) -> _Location:
         async with self._locks.setdefault(image, asyncio.Lock()):
-            location = await self._locate(image, source, architecture)
+            location = await self._locate(image, source, architecture, project)
         self._locations.pop((image, architecture), None)
         self._locations[image, architecture] = location
         if len(self._locations) > _MAX_REMEMBERED:
             del self._locations[next(iter(self._locations))]
         return location
 
-    async def _locate(self, image: str, source: ImageSource | None, architecture: str) -> _Location:
+    async def _locate(self, image: str, source: ImageSource | None, architecture: str, project: str) -> _Location:
         if is_locally_built(image):
             # A second build of the same inputs has another digest. The first one stays, so that replicas are alike.
             pushed = await self._find_pushed(self._name_target(image, architecture), architecture)
@@ -158,7 +168,7 @@ class ClusterImages:
         if local is None and (copy := await self._find_copy(image, architecture)):
             return copy
         await self._require_allowed_registry(image)
-        return _Location(image, local or await self._ask_origin(image, architecture))
+        return _Location(image, local or await self._ask_origin(image, architecture, project))
 
     async def _describe_local(self, image: str, source: ImageSource | None) -> ImageDescription | None:
         if not is_image_name(image):
@@ -204,17 +214,17 @@ class ClusterImages:
         self._require_architecture(image, local, architecture)
         return source
 
-    async def _ask_origin(self, image: str, architecture: str) -> ImageDescription | None:
+    async def _ask_origin(self, image: str, architecture: str, project: str) -> ImageDescription | None:
         """Describe an image that the cluster pulls by itself, with access that this node may lack."""
         now = self._clock()
-        self._answers = {key: answer for key, answer in self._answers.items() if answer[0] > now}
-        if (image, architecture) not in self._answers:
+        self._answers = {each: answer for each, answer in self._answers.items() if answer[0] > now}
+        if (key := (image, architecture, project)) not in self._answers:
             found = None
             with suppress(IarnetError):
                 trusted = self._is_in_own_registry(image)
-                found = await self._registries.describe_image(image, architecture, trusted=trusted)
-            self._answers[image, architecture] = (now + (_ANSWER_TTL_S if found else _FAILURE_TTL_S), found)
-        return self._answers[image, architecture][1]
+                found = await self._registries.describe_image(image, architecture, trusted=trusted, project=project)
+            self._answers[key] = (now + (_ANSWER_TTL_S if found else _FAILURE_TTL_S), found)
+        return self._answers[key][1]
 
     def _name_target(self, image: str, architecture: str) -> str:
         """Return the tag under which an image is pushed. Not every registry allows nested repositories."""

@@ -4,6 +4,7 @@ from collections.abc import Sequence
 
 from iarnet.errors import SpecMismatch
 from iarnet.models.instance import InstanceSpec
+from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.models.workload import is_task_app
 from iarnet.providers.base import SecretReader
 from iarnet.providers.kubernetes import kinds
@@ -19,7 +20,7 @@ from iarnet.providers.kubernetes.controllers import (
 )
 from iarnet.providers.kubernetes.images import PodImage
 from iarnet.providers.kubernetes.kinds import Object, get_kind
-from iarnet.providers.kubernetes.names import ADDRESS_INDEX_LABEL
+from iarnet.providers.kubernetes.names import ADDRESS_INDEX_LABEL, CREDENTIAL_ANNOTATION
 from iarnet.providers.kubernetes.namespaces import ensure_namespace
 from iarnet.providers.kubernetes.pod_data import PodData, resolve_pod_data
 from iarnet.providers.kubernetes.pod_network import add_pod_networking
@@ -84,7 +85,9 @@ async def write_pod_data(
     data = await _resolve_data(cluster, spec, image, secrets)
     metadata = build_dependent_metadata(workload.controller)
     if data.secret:
-        await cluster.apply_owned(data.build_secret(metadata))
+        is_default = image.credential_project == DEFAULT_PROJECT
+        annotations = {} if is_default else {"annotations": {CREDENTIAL_ANNOTATION: image.credential_project}}
+        await cluster.apply_owned(data.build_secret(metadata | annotations))
     if data.config:
         await cluster.apply_owned(data.build_config_map(metadata))
     if workload.is_task:

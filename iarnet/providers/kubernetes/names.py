@@ -11,9 +11,12 @@ from dataclasses import dataclass
 from typing import Any
 
 from iarnet.models.instance import InstanceSpec
+from iarnet.models.workload import TASK_APP, is_task_app
 
 OWNER_LABEL = "iarnet.owner"
 APP_LABEL = "iarnet.app"
+PROJECT_LABEL = "iarnet.project"
+"""On the objects of a task, its project. A NetworkPolicy admits only the pods of the same one."""
 COMPONENT_LABEL = "iarnet.component"
 NAME_LABEL = "iarnet.name"
 """Selects the objects of one instance. Its value is shortened if necessary; `NAME_ANNOTATION` has the full name."""
@@ -30,6 +33,9 @@ ADMITTED_LABEL = "iarnet.admitted"
 
 NAME_ANNOTATION = "iarnet.name"
 """The name of the instance, or the key of the volume, that an object belongs to."""
+
+CREDENTIAL_ANNOTATION = "iarnet.credential-project"
+"""On a pull secret, the project whose credential it holds, unless that is the default project."""
 
 CONTAINER_NAME = "main"
 """The container of a pod that runs the instance."""
@@ -98,6 +104,10 @@ class KubernetesNames:
         values = {OWNER_LABEL: self.owner, APP_LABEL: app, COMPONENT_LABEL: component, NAME_LABEL: instance}
         return {key: to_label_value(value) for key, value in values.items() if value}
 
+    def task_selector(self, project: str) -> dict[str, str]:
+        """Return the labels that select the pods of a project's tasks."""
+        return self.selector(TASK_APP) | {PROJECT_LABEL: project}
+
     def gateway_selector(self, app: str) -> dict[str, str]:
         """Return the labels that select an application's gateway pod."""
         return self.selector(app) | {GATEWAY_LABEL: "envoy"}
@@ -124,6 +134,7 @@ class KubernetesNames:
             NAME_LABEL: to_label_value(spec.name),
             REVISION_LABEL: str(spec.revision),
             REPLICA_LABEL: str(spec.replica),
+            **(self.task_selector(spec.project) if is_task_app(spec.app) else {}),
         }
 
     def owns(self, manifest: Mapping[str, Any]) -> bool:

@@ -24,6 +24,7 @@ from iarnet.models.component import HealthCheck
 from iarnet.models.edge import DependencyCondition
 from iarnet.models.instance import Instance, InstanceSpec, LogLine, LogQuery, ProbeResult
 from iarnet.models.pod_limits import POD_CONTAINER_OPTIONS
+from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.models.provider import ProviderCapabilities, ProviderEvent, ProviderHealth, ProviderInfo, UsageSample
 from iarnet.models.reconciliation import ManagedResource
 from iarnet.models.resources import Capacity
@@ -119,10 +120,12 @@ class KubernetesProvider(NativeServicesMixin):
         """Return the allocatable resources of the eligible nodes, and the requests of their pods."""
         return await self._capacity.read_capacity()
 
-    async def ensure_image(self, image: str, source: ImageSource | None = None) -> None:
+    async def ensure_image(
+        self, image: str, source: ImageSource | None = None, project: str = DEFAULT_PROJECT
+    ) -> None:
         """Push the image to the cluster's registry if only `source` has it. The kubelet pulls it in `deploy`."""
         await self.cluster.watch(kinds.POD)
-        await self.images.ensure(image, source, self.info.architecture)
+        await self.images.ensure(image, source, self.info.architecture, project)
 
     async def is_image_pushed(self, image: str) -> bool:
         """Return whether the cluster's registry has a built image."""
@@ -382,7 +385,7 @@ class KubernetesProvider(NativeServicesMixin):
         """Start the instance unless it is running. Return the UIDs of the pods that it replaces, and any notes."""
         if existing and not self._needs_start(spec, existing):
             return (), ()
-        image = await self.images.resolve(spec.app, spec.image, self.info.architecture)
+        image = await self.images.resolve(spec.app, spec.image, self.info.architecture, spec.project)
         if existing and existing.is_job and existing.is_started:
             # A Job that has failed never runs again.
             await self._remove_workload(view, existing)

@@ -8,9 +8,11 @@ from contextlib import suppress
 import structlog
 
 from iarnet.errors import IarnetError, NotFound
+from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.providers.kubernetes import kinds
 from iarnet.providers.kubernetes.cluster import Cluster
 from iarnet.providers.kubernetes.kinds import Object
+from iarnet.providers.kubernetes.names import CREDENTIAL_ANNOTATION
 from iarnet.providers.kubernetes.pod_data import PULL_SECRET_KEY
 from iarnet.registries.credentials import RegistryCredentials, format_docker_config
 
@@ -33,11 +35,13 @@ async def maintain_pull_secrets(cluster: Cluster, credentials: RegistryCredentia
 
 
 async def refresh_pull_secrets(cluster: Cluster, credentials: RegistryCredentials) -> None:
-    """Write each stored credential to the owner's pull secrets for its registry. Current ones cost no request."""
-    for credential in await credentials.list_all():
+    """Write each stored credential to its project's pull secrets for its registry. Current ones cost no request."""
+    for project, credential in await credentials.list_all():
         wanted = b64encode(format_docker_config(credential).encode()).decode()
         for secret in (await cluster.watch(kinds.SECRET)).list():
-            if credential.server_address in _list_registries(secret) and secret["data"][PULL_SECRET_KEY] != wanted:
+            holder = (secret["metadata"].get("annotations") or {}).get(CREDENTIAL_ANNOTATION, DEFAULT_PROJECT)
+            is_holder = holder == project and credential.server_address in _list_registries(secret)
+            if is_holder and secret["data"][PULL_SECRET_KEY] != wanted:
                 metadata = secret["metadata"]
                 changes = {"metadata": {"uid": metadata["uid"]}, "data": {PULL_SECRET_KEY: wanted}}
                 with suppress(NotFound):

@@ -171,11 +171,11 @@ class TrafficManifests:
 
 
 def build_task_policy(metadata: Object, spec: InstanceSpec, names: KubernetesNames) -> Object:
-    """Build the NetworkPolicy of a task's pod. It admits only the owner's tasks, and does not restrict egress."""
+    """Build the NetworkPolicy of a task's pod. It admits only its project's tasks, and does not restrict egress."""
     policy = {
         "podSelector": {"matchLabels": names.selector(spec.app, instance=spec.name)},
         "policyTypes": ["Ingress"],
-        "ingress": [{"from": [{"podSelector": {"matchLabels": names.selector(spec.app)}}]}],
+        "ingress": [{"from": [{"podSelector": {"matchLabels": names.task_selector(spec.project)}}]}],
     }
     kind = kinds.NETWORK_POLICY
     return {"apiVersion": kind.api_version, "kind": kind.name, "metadata": metadata, "spec": policy}

@@ -25,6 +25,7 @@ from iarnet.models.component import HealthCheck
 from iarnet.models.edge import DependencyCondition
 from iarnet.models.instance import Instance, InstanceSpec, ListeningSocket, LogLine, LogQuery, ProbeResult
 from iarnet.models.lease import HostPort
+from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.models.provider import (
     ProviderCapabilities,
     ProviderEvent,
@@ -198,7 +199,9 @@ class MemoryProvider:
         bounded = Resources(**{k: min(getattr(used, k), getattr(self._total, k)) for k in Resources.model_fields})
         return Capacity(total=self._total, used=bounded, available=self._total.minus(bounded))
 
-    async def ensure_image(self, image: str, source: ImageSource | None = None) -> None:
+    async def ensure_image(
+        self, image: str, source: ImageSource | None = None, project: str = DEFAULT_PROJECT
+    ) -> None:
         """Mark the image as available if `source` has it. Pulls are not simulated."""
         await self._step("ensure_image", image)
         if self._images is None or image in self._images:

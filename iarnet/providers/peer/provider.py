@@ -12,6 +12,7 @@ from iarnet.errors import IarnetError, ImageUnavailable, ProviderRefused, Provid
 from iarnet.models.component import HealthCheck
 from iarnet.models.edge import DependencyCondition
 from iarnet.models.instance import Instance, InstanceSpec, ListeningSocket, LogLine, LogQuery, ProbeResult
+from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.models.provider import ProviderEvent, ProviderHealth, ProviderInfo, UsageSample
 from iarnet.models.reconciliation import ManagedResource
 from iarnet.models.resources import Capacity, Resources
@@ -69,7 +70,9 @@ class PeerProvider:
             raise invalid_reply_error(self.info.id, "its free capacity exceeds its total")
         return capacity
 
-    async def ensure_image(self, image: str, source: ImageSource | None = None) -> None:
+    async def ensure_image(
+        self, image: str, source: ImageSource | None = None, project: str = DEFAULT_PROJECT
+    ) -> None:
         """Send the layers that the peer lacks, or let it pull the image if `source` does not have it."""
         await send_image(self.connection, self._name_image(image), source, self.info.architecture)
 

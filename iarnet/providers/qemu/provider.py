@@ -12,6 +12,7 @@ from iarnet.errors import PrerequisiteMissing, ProviderRefused
 from iarnet.models.container import DEFAULT_STOP_GRACE_PERIOD_S
 from iarnet.models.instance import InstanceSpec
 from iarnet.models.listen_address import ALL_INTERFACES
+from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.models.provider import ProviderInfo
 from iarnet.models.resources import MIB
 from iarnet.providers.base import ImageSource, SecretReader
@@ -66,7 +67,9 @@ class QemuProvider(HostProvider):
             raise PrerequisiteMissing(f"{binary} no longer exists.", hint="Install QEMU again.")
         return self._options.installation.description
 
-    async def ensure_image(self, image: str, source: ImageSource | None = None) -> None:
+    async def ensure_image(
+        self, image: str, source: ImageSource | None = None, project: str = DEFAULT_PROJECT
+    ) -> None:
         """Download and check a disk image. `source` has only container images."""
         await self.run_blocking(self._create_directory)
         self._refuse_for_member("download images", "image", applies="/" in image)
