@@ -8,7 +8,14 @@ from activities.node_selection import NodeSelector
 from activities.prepare.revisions import revert_overrides
 from iarnet.analysis_service.base import is_analysis_current
 from iarnet.analysis_service.cache import find_analysis
-from iarnet.errors import ConfirmationRequired, GatewayError, NotFound, StopUnconfirmed, VolumeUnavailable
+from iarnet.errors import (
+    ConfirmationRequired,
+    GatewayError,
+    NotFound,
+    QuotaExceeded,
+    StopUnconfirmed,
+    VolumeUnavailable,
+)
 from iarnet.gateway.base import Gateway
 from iarnet.gateway.noop import NoopGateway
 from iarnet.models.activity_io import BeginChangeInput, FinishChangeInput
@@ -213,7 +220,9 @@ def _app_status(finish: FinishChangeInput, running: list[Instance]) -> AppStatus
     if finish.status == "succeeded":
         return "stopped" if finish.kind == "stop" else "running"
     is_unconfirmed = finish.failure is not None and finish.failure.code == ConfirmationRequired.__name__
-    if finish.status == "failed" and not is_unconfirmed:
+    # Without a plan, nothing was changed.
+    is_refused = finish.failure and finish.failure.code == QuotaExceeded.__name__ and not finish.progress.revision
+    if finish.status == "failed" and not (is_unconfirmed or is_refused):
         # The instances stay with their data, and the health watch heals the application when the provider is back.
         codes = (VolumeUnavailable.__name__, StopUnconfirmed.__name__)
         is_waiting = finish.failure is not None and finish.failure.code in codes

@@ -255,9 +255,11 @@ class PlanningActivities:
         operations = add_image_pull_operations(operations, snapshot.actual, builders)
         operations = network.add_operations(operations, kept)
         clusters = {id for id, state in snapshot.states.items() if state.info.capabilities.native_services}
-        if not prepare.dry_run:
-            leases = await self._reserve(deployment_leases(operations, prepare.deployment.epoch), snapshot)
-            operations = add_granted_devices(operations, leases)
+        reservations = deployment_leases(operations, prepare.deployment.epoch)
+        if prepare.dry_run:
+            await self._store.quotas.check(reservations)
+        else:
+            operations = add_granted_devices(operations, await self._reserve(reservations, snapshot))
         return Plan(
             app=request.app,
             revision=revision.number,

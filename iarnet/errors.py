@@ -19,6 +19,7 @@ IarnetError
 │   └── RepositoryNotFound 404, RefNotFound 404, AccessDenied 403, SourceTooLarge 413
 ├── BuildFailed 422
 ├── InsufficientCapacity 409
+│   └── QuotaExceeded
 ├── ProviderError 502 (retryable)
 │   ├── ProviderUnavailable 503 (retryable)
 │   └── NodeUnreachable 503, ImageUnavailable, ProviderRefused
@@ -261,6 +262,10 @@ class InsufficientCapacity(IarnetError):
     """No provider can run a component, or a disk is too full for a build."""
 
     status = 409
+
+
+class QuotaExceeded(InsufficientCapacity):
+    """A project's quota does not admit a workload."""
 
 
 class ProviderError(IarnetError):

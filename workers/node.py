@@ -100,6 +100,7 @@ from workers.wiring.local_cluster import ApiProviders, LocalCluster
 from workers.wiring.peer_providers import PeerProviderSupervisor
 from workers.wiring.providers import ProviderSupervisor
 from workers.wiring.providers_readonly import sync_provider_clients
+from workers.wiring.quotas import create_reclaimer
 from workers.wiring.registries import create_registry_client
 from workers.wiring.relays import NodeRelays
 from workers.wiring.remote_gateways import RemoteGateways, get_gateway_image
@@ -328,6 +329,8 @@ async def _start_workers(
     watches = await _recover(settings, role, adapters.store, watch_activities, client, recovery)
     await adapters.sharing.leases.recover()
     await stack.enter_async_context(run_in_background(tasks.run(), "tasks"))
+    reclaimer = create_reclaimer(adapters.store, watch_activities, client, settings.node_name, utc_now)
+    await stack.enter_async_context(run_in_background(reclaimer.run(), "quotas"))
     return watches
 
 

@@ -3,7 +3,7 @@
 import asyncio
 from collections.abc import AsyncIterator, Iterable
 
-from iarnet.errors import InsufficientCapacity, NotFound, StopUnconfirmed, VolumeUnavailable
+from iarnet.errors import InsufficientCapacity, NotFound, QuotaExceeded, StopUnconfirmed, VolumeUnavailable
 from iarnet.models.deployment import Deployment
 from iarnet.models.explanation import (
     AppExplanation,
@@ -17,7 +17,9 @@ from iarnet.scheduling.wait_explanation import explain_wait, format_names
 from iarnet.store.base import Store
 from iarnet.tasks.dispatcher import TaskDispatcher
 
-_PLACEMENT_FAILURES = {error.__name__ for error in (InsufficientCapacity, StopUnconfirmed, VolumeUnavailable)}
+_PLACEMENT_FAILURES = {
+    error.__name__ for error in (InsufficientCapacity, QuotaExceeded, StopUnconfirmed, VolumeUnavailable)
+}
 
 
 async def list_placements(store: Store, kind: WorkloadKind | None, limit: int) -> list[PlacementRecord]:

@@ -49,7 +49,10 @@ async def simulate_scenario(context: ApiContext, tasks: TaskService, scenario: S
     store, now = context.store, context.clock()
     submitted = await _expand_tasks(context, scenario)
     rows = (await store.tasks.list_tasks((*WAITING_STATES, *ACTIVE_STATES)))[::-1]
-    snapshot, peers = await tasks.dispatcher.take_snapshot(), await store.peers.list_peers(context.node)
+    snapshot, peers = (
+        await tasks.dispatcher.take_snapshot(*{task.project for task in submitted}),
+        await store.peers.list_peers(context.node),
+    )
     nodes = {context.node, *(key for peer in peers for key in (peer.info.id, peer.info.name))}
     lost = select_lost_providers(scenario.lose, snapshot.providers, nodes)
     added = build_added_states(scenario.add, snapshot.providers, context.node, now)

@@ -28,6 +28,7 @@ from iarnet.cli.commands import (
     peers,
     pools,
     providers,
+    quotas,
     reconcile,
     registries,
     repository,
@@ -60,6 +61,7 @@ HELP_SECTIONS = {
         "providers",
         "gpus",
         "pools",
+        "quotas",
         "scheduler",
         "registries",
         "network",
@@ -229,6 +231,10 @@ COMMANDS: dict[str, Command] = {
             "edit": pools.edit_pool,
             "rm": pools.delete_pool,
         },
+    ),
+    "quotas": Group(
+        "Show and set the quotas of projects.",
+        {"ls": quotas.list_quotas, "show": quotas.show_quota, "set": quotas.set_quota, "rm": quotas.delete_quota},
     ),
     "claims": Group(
         "Claim GPUs for containers that are kept running.",

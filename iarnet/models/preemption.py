@@ -16,13 +16,19 @@ Priority = Annotated[int, Field(ge=-MAX_PRIORITY, le=MAX_PRIORITY), STRICT_NUMBE
 
 
 class Preemption(Value):
-    """The task, claim or allocation for which other work is stopped. `node` names the node that queued it."""
+    """The task, claim or allocation for which other work is stopped. `node` names the node that queued it.
+
+    Work that is stopped to enforce a quota has no `task_id`, and `overuse` says why.
+    """
 
     task_id: str = Field(max_length=128, examples=["3f9a1c07be52"])
     node: str = Field(max_length=256, examples=["node2"])
     priority: int = Field(examples=[10])
     time: Timestamp
+    overuse: str = Field(default="", max_length=256)
 
     def describe(self) -> str:
         """Return a sentence for the victim's user."""
+        if self.overuse:
+            return self.overuse
         return f"Preempted by {self.task_id} of node {self.node}, which has priority {self.priority}."

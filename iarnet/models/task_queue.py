@@ -8,6 +8,7 @@ from iarnet.models.explanation import PlacementDecision
 from iarnet.models.lease import Lease
 from iarnet.models.preemption import MAX_PRIORITY
 from iarnet.models.provider import ProviderState
+from iarnet.models.quota import QuotaAccount
 from iarnet.models.resources import Resources
 from iarnet.models.scheduler import PlacementContext
 from iarnet.models.task import Task, TaskSpec
@@ -55,6 +56,7 @@ class QueueSnapshot(Value):
             this node allows it.
         nominations: The peer's provider whose owner is preempting for a queued task, by task ID.
         deferred: The reason for each queued task that must wait for its turn in a group, by task ID.
+        accounts: The quotas of the tasks' projects, and what else counts against them. A missing one has no limits.
         context: The node's policy, and what else the choice of a provider depends on.
     """
 
@@ -66,4 +68,5 @@ class QueueSnapshot(Value):
     borrowed: tuple[Lease, ...] = ()
     nominations: dict[str, str] = {}
     deferred: dict[str, str] = {}
+    accounts: dict[str, QuotaAccount] = {}
     context: PlacementContext = PlacementContext()

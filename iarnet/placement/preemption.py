@@ -14,6 +14,7 @@ from iarnet.models.task_queue import QueueSnapshot
 from iarnet.models.workload import TASK_APP
 from iarnet.placement.capacity import add_reservation
 from iarnet.placement.devices import release_devices
+from iarnet.placement.fair_share import cap_priority
 from iarnet.placement.filters import filter_by_resources
 from iarnet.placement.placer import Booking, Placer
 
@@ -95,6 +96,8 @@ class PreemptionPlanner:
 
     def __init__(self, snapshot: QueueSnapshot, placer: Placer) -> None:
         self._placer = placer
+        self._accounts = snapshot.accounts
+        self._outranked: dict[tuple[str, int], list[Victim]] = {}
         self._ledgers = {s.info.id: s.info.ledger_key for s in snapshot.providers if not s.info.node_id}
         self._ending, self._candidates = _classify_holders(snapshot)
         self._marked = [lease for lease in self._ending if lease.preemption and lease.provider_id in self._ledgers]
@@ -106,12 +109,16 @@ class PreemptionPlanner:
         """Return whether work is being stopped for a task."""
         return bool(self._list_marked_ledgers(task))
 
+    def has_protected_work(self, task: Task, provider_ids: Collection[str]) -> bool:
+        """Return whether providers run another project's work that has a lower priority, but is not outranked."""
+        lower = (v for v in self._candidates if v.priority < task.spec.priority and not self._outranks(task, v))
+        return any(lease.provider_id in provider_ids for victim in lower for lease in victim.leases)
+
     def plan(
         self, members: Sequence[Task], demand: PlacementDemand, excluded: Collection[str]
     ) -> PreemptionPlan | None:
         """Choose victims so that all members fit beside those of earlier plans. Return None if that is impossible."""
-        priority = members[0].spec.priority
-        if not (self._marked or any(victim.priority < priority for victim in self._candidates)):
+        if not (self._marked or self._list_outranked(members[0])):
             return None
         chosen, booked, states = len(self._chosen), len(self._bookings), dict(self._states)
         if all(self._add_member(member, members[0], demand, excluded) for member in members):
@@ -153,8 +160,28 @@ class PreemptionPlanner:
         state = self._states.get(provider_id) or self._placer.get_state(provider_id)
         state = release_leases(state, [*filter(is_here, (*self._ending, *list_leases(self._chosen)))])
         demands = [*(booking.demand for booking in self._bookings if is_here(booking)), demand]
-        lower = (v for v in self._candidates if v.priority < task.spec.priority and any(map(is_here, v.leases)))
-        return select_victims((victim for victim in lower if victim not in self._chosen), fits)
+        lower = (victim for victim in self._list_outranked(task) if any(map(is_here, victim.leases)))
+        chosen = {victim.leases[0].id for victim in self._chosen}
+        return select_victims((victim for victim in lower if victim.leases[0].id not in chosen), fits)
+
+    def _list_outranked(self, task: Task) -> list[Victim]:
+        """Return the work that a task may preempt, each with the priority that it has against that task."""
+        if (key := (task.project, task.spec.priority)) not in self._outranked:
+            lower = (victim for victim in self._candidates if self._outranks(task, victim))
+            self._outranked[key] = [v._replace(priority=self._compare_priorities(task, v)[1]) for v in lower]
+        return self._outranked[key]
+
+    def _outranks(self, task: Task, victim: Victim) -> bool:
+        own, other = self._compare_priorities(task, victim)
+        return other < own
+
+    def _compare_priorities(self, task: Task, victim: Victim) -> tuple[int, int]:
+        """Return the priorities of a task and of a victim, which are capped between two projects."""
+        lease = victim.leases[0]
+        if lease.app != TASK_APP or lease.project == task.project:
+            return task.spec.priority, victim.priority
+        own = cap_priority(task.spec.priority, task.project, self._accounts)
+        return own, cap_priority(victim.priority, lease.project, self._accounts)
 
     def _list_marked_ledgers(self, task: Task) -> set[str]:
         own = (lease for lease in self._marked if lease.preemption and lease.preemption.task_id == task.id)
@@ -196,6 +223,7 @@ def _describe_lease(task: Task, *, is_counted: bool) -> Lease:
         preemptible=task.spec.preemptible,
         granted_at=attempt.assigned_at,
         preemption=attempt.preemption,
+        project=task.project,
     )
 
 

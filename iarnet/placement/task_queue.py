@@ -1,6 +1,6 @@
 """The discipline of the task queue: which tasks start now, where, and why the others wait (decision 0140)."""
 
-from collections import Counter, defaultdict
+from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from functools import cached_property
 from typing import NamedTuple
@@ -19,6 +19,7 @@ from iarnet.models.task_queue import QueueSnapshot
 from iarnet.placement.affinity import build_array_name, qualify_terms
 from iarnet.placement.capacity import allocatable_resources, group_by_ledger
 from iarnet.placement.devices import describe_device_shortage, mark_used, release_devices
+from iarnet.placement.fair_share import FairOrder, QuotaGate, group_units
 from iarnet.placement.filters import find_provider_rejection
 from iarnet.placement.placer import Booking, Placer
 from iarnet.placement.preemption import PreemptionPlanner
@@ -26,6 +27,7 @@ from iarnet.placement.provider_ranks import Ranking, rank_providers
 
 _EXPLAINED_PROVIDERS = 3
 _BEHIND_OTHERS = "Waiting for capacity, behind tasks that have a higher priority or were submitted earlier."
+_BEHIND_PROJECTS = "Waiting for capacity, behind earlier or higher priority work, or projects with a smaller share."
 
 
 class QueueDecision(NamedTuple):
@@ -36,6 +38,7 @@ class QueueDecision(NamedTuple):
         held: The providers that it keeps later tasks off.
         victims: The leases to preempt for it. For a gang, the first member's decision has them all.
         owners: The peers' providers whose owners are to be asked to preempt for it, in this order.
+        awaits_quota: It waits for its project's quota, so the providers have not been looked at.
     """
 
     task_id: str
@@ -45,6 +48,7 @@ class QueueDecision(NamedTuple):
     victims: tuple[Lease, ...] = ()
     owners: tuple[str, ...] = ()
     held: frozenset[str] = frozenset()
+    awaits_quota: bool = False
 
 
 def order_queue(tasks: Sequence[Task]) -> list[Task]:
@@ -84,11 +88,12 @@ def plan_dispatch(snapshot: QueueSnapshot) -> list[QueueDecision]:
     A task that fits nowhere preempts lower priorities if it then fits. Otherwise it keeps later tasks off the
     providers where it will fit once the running tasks have ended, so small tasks cannot starve a large one. They may
     still start anywhere else. The providers of one machine count as one.
+
+    Projects take turns as `FairOrder` describes. A task that its project's quota does not admit neither preempts nor
+    keeps other projects off a provider.
     """
-    planner, units = _QueuePlanner(snapshot), defaultdict[str, list[Task]](list)
-    for task in order_queue(snapshot.queued):
-        units[task.gang[0] if task.gang else task.id].append(task)
-    decisions = [decision for members in units.values() for decision in planner.decide(members)]
+    planner = _QueuePlanner(snapshot)
+    decisions = [decision for members in planner.order for decision in planner.decide(members)]
     chosen = planner.finish()
     return [each._replace(provider_id=chosen.get(each.task_id, "")) for each in decisions]
 
@@ -98,8 +103,14 @@ class _QueuePlanner:
 
     def __init__(self, snapshot: QueueSnapshot) -> None:
         usable = [state for state in snapshot.providers if not state.info.adopted_origin_id]
+        assumed = [*map(assume_peer_limit, usable)]
+        is_shared = len({task.project for task in snapshot.queued}) > 1
+        totals = _sum_capacity(assumed) if is_shared else Resources()
+        self.order = FairOrder(group_units(order_queue(snapshot.queued)), snapshot, totals)
+        self._behind_others = _BEHIND_PROJECTS if is_shared else _BEHIND_OTHERS
+        self._quotas = QuotaGate(snapshot.active, snapshot.accounts)
         self._snapshot = snapshot
-        self._placer = Placer(map(assume_peer_limit, usable), snapshot.context)
+        self._placer = Placer(assumed, snapshot.context)
         self._preemptions = PreemptionPlanner(snapshot, self._placer)
         self._pools = group_by_ledger(usable)
         self._peers = {state.info.id for state in usable if state.info.node_id}
@@ -107,7 +118,7 @@ class _QueuePlanner:
         self._slots = snapshot.max_concurrent - sum(task.needs_slot for task in snapshot.active)
         self._bookings: dict[str, Booking] = {}
         self._demands: dict[tuple[str, str, bool, bool], tuple[PlacementDemand, str]] = {}
-        self._reasons: dict[tuple[str, int], str] = {}
+        self._reasons: dict[tuple[str, int, str], str] = {}
         # Later tasks start on neither of these, but may preempt where an earlier one has been promised room.
         self._held: set[str] = set()
         self._promised: set[str] = set()
@@ -126,17 +137,21 @@ class _QueuePlanner:
 
     def _decide_unit(self, members: Sequence[Task]) -> QueueDecision:
         task = members[0]
+        if reason := self._quotas.find_obstacle(members):
+            return QueueDecision(task.id, reason=reason, awaits_quota=True)
         if reason := self._snapshot.deferred.get(task.id) or self._find_queue_obstacle(members):
             return QueueDecision(task.id, reason=reason)
         demand, shape = self._get_demand(task)
-        # Free capacity and priorities only shrink during a pass, so a demand that did not fit needs no second look.
-        key = (shape, len(members))
+        # Free capacity and a project's priorities only shrink during a pass, so a misfit needs no second look.
+        key = (shape, len(members), task.project)
         if key in self._reasons and task.id not in self._snapshot.nominations:
             return QueueDecision(task.id, reason=self._reasons[key])
         decision = self._start(members, demand) or self._preempt(members, demand)
         if decision is None:
             return self._wait(members, demand, key)
         self._slots -= task.needs_slot * len(members)
+        self._quotas.charge(members)
+        self.order.charge(members)
         return decision
 
     def _get_demand(self, task: Task) -> tuple[PlacementDemand, str]:
@@ -192,7 +207,8 @@ class _QueuePlanner:
     def _preempt(self, members: Sequence[Task], demand: PlacementDemand) -> QueueDecision | None:
         """Make room on this node's providers, unless an owner is already making room."""
         task = members[0]
-        if (peer := self._snapshot.nominations.get(task.id, "")) in self._peers - self._held:
+        peer = self._snapshot.nominations.get(task.id, "")
+        if peer in self._peers - self._held and self._may_ask(task, peer):
             self._promised.add(peer)
             return QueueDecision(task.id, reason=_describe_preemption([peer]), owners=(peer,), held=frozenset([peer]))
         if not (plan := self._preemptions.plan(members, demand, {*self._held, *self._list_refusals(task)})):
@@ -202,21 +218,29 @@ class _QueuePlanner:
         reason = _describe_preemption(plan.provider_ids)
         return QueueDecision(task.id, reason=reason, awaited=awaited, victims=plan.victims, held=awaited)
 
-    def _wait(self, members: Sequence[Task], demand: PlacementDemand, key: tuple[str, int]) -> QueueDecision:
+    def _wait(self, members: Sequence[Task], demand: PlacementDemand, key: tuple[str, int, str]) -> QueueDecision:
         task, ranking, closed = members[0], self._placer.rank(demand), self._held | self._promised
         future = self._find_future_providers(demand, len(members))
         if future and future <= closed:
-            reason = _BEHIND_OTHERS
+            reason = self._behind_others
         elif task.gang:
             reason = self._explain_gang_wait(members, demand)
         else:
             reason = _explain_wait(ranking, self._list_refusals(task))
-        self._reasons[key] = _BEHIND_OTHERS if future else reason
+        self._reasons[key] = self._behind_others if future else reason
         self._held |= future
+        if future:
+            self.order.charge(members)
         # An owner cannot know that the rest of a gang will fit elsewhere.
-        owners = () if task.gang else tuple(id for id in ranking.suitable if id in self._peers and id not in closed)
+        peers = () if task.gang else (id for id in ranking.suitable if id in self._peers and id not in closed)
+        owners = tuple(id for id in peers if self._may_ask(task, id))
+        owners = owners if owners and self._quotas.allow_request(members) else ()
         awaited = future - self._open_to_borrowers
         return QueueDecision(task.id, reason=reason, awaited=awaited, owners=owners, held=future)
+
+    def _may_ask(self, task: Task, peer: str) -> bool:
+        """Return whether an owner, which knows no projects, could choose only victims that the task outranks."""
+        return not self._preemptions.has_protected_work(task, self._pools[peer])
 
     def _find_future_providers(self, demand: PlacementDemand, size: int) -> frozenset[str]:
         """Return the providers that a task or a gang can use once the running tasks have ended."""
@@ -298,6 +322,11 @@ def require_possible_fit(
         where="placement",
         hint=f"Change the {kind}, or add a provider. See `iarnet providers ls` and `iarnet doctor`.",
     )
+
+
+def _sum_capacity(states: Iterable[ProviderState]) -> Resources:
+    by_ledger = {state.info.ledger_key: state.capacity.total for state in states if state.status == "active"}
+    return sum(by_ledger.values(), Resources())
 
 
 def _count_placeable(demand: PlacementDemand, states: Sequence[ProviderState], limit: int) -> int:

@@ -61,6 +61,10 @@ def find_interruption(task: Task) -> tuple[TaskOutcome, TaskError] | None:
         return "stopped", STOPPED
     if attempt.preemption:
         hint = "Set retries to have it run again, raise its priority, or make it non-preemptible."
+        if attempt.preemption.overuse:
+            hint = (
+                f"Set retries to have it wait for the quota and run again. See `iarnet quotas show {task.project}`."
+            )
         return "failed", TaskError(code=PREEMPTED_CODE, message=attempt.preemption.describe(), hint=hint)
     if member := attempt.failed_member:
         message, hint = f"Task {member}, a member of its gang, did not succeed.", f"See `iarnet tasks show {member}`."

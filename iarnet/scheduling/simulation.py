@@ -29,6 +29,7 @@ from iarnet.planning import task_lifecycle as lifecycle
 from iarnet.planning.allocation_lifecycle import fail_without_allocation, requeue_allocation
 from iarnet.planning.claim_lifecycle import end_claim_attempt
 from iarnet.planning.gang_lifecycle import concerns_gang, settle_gang
+from iarnet.planning.quota_admission import require_possible_quota_fit
 
 _MAX_PASSES = 200
 
@@ -126,6 +127,8 @@ class QueueSimulation:
             elements = list(array)
             try:
                 require_possible_fit(spec, [*self._providers.states.values()])
+                if account := self._snapshot.accounts.get(elements[0].project):
+                    require_possible_quota_fit(account.quota, elements)
             except InsufficientCapacity as error:
                 self._others += (self._describe(task, "refused", error.message) for task in elements)
             else:

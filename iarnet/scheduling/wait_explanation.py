@@ -7,6 +7,7 @@ from iarnet.models.explanation import QueueEntry, WaitExplanation
 from iarnet.models.lease import Lease
 from iarnet.models.preemption import MAX_PRIORITY
 from iarnet.models.provider import ProviderState
+from iarnet.models.quota import Quota
 from iarnet.models.task import Task
 from iarnet.models.task_queue import QueueSnapshot
 from iarnet.placement.explanations import PassReplay, build_queued_demand
@@ -35,13 +36,17 @@ def explain_wait(snapshot: QueueSnapshot, task: Task) -> WaitExplanation:
     for earlier in decisions[:first]:
         replay.apply(earlier)
     decision, ranking = decisions[position], replay.rank(task)
+    if decisions[first].awaits_quota:
+        remedies = _list_quota_remedies(snapshot, task)
+    else:
+        remedies = () if _is_starting(snapshot, decisions[first]) else _list_remedies(snapshot, task, replay, ranking)
     return WaitExplanation(
         reason=decision.reason or f"It fits on {decision.provider_id}, and is about to be assigned.",
         position=position + 1,
         queue_length=len(decisions),
         ahead=tuple(_describe_entry(queued[each.task_id]) for each in decisions[: min(position, _MAX_AHEAD)]),
         rejections=ranking.closest_rejections,
-        remedies=() if _is_starting(snapshot, decisions[first]) else _list_remedies(snapshot, task, replay, ranking),
+        remedies=remedies,
     )
 
 
@@ -84,6 +89,16 @@ def _list_remedies(snapshot: QueueSnapshot, task: Task, replay: PassReplay, rank
         *_try_fewer_constraints(snapshot, task),
     )
     return remedies or ("Free capacity, or add a provider. `iarnet simulate --add` shows whether one would help.",)
+
+
+def _list_quota_remedies(snapshot: QueueSnapshot, task: Task) -> tuple[str, ...]:
+    account = snapshot.accounts[task.project]
+    unlimited = account.model_copy(update={"quota": Quota(max_priority=account.quota.max_priority)})
+    decision = _decide(snapshot.model_copy(update={"accounts": snapshot.accounts | {task.project: unlimited}}), task)
+    advice = f"Stop other work of the project, or have its quota raised. See `iarnet quotas show {task.project}`."
+    return (
+        (f"Without the quota, it would start {start}.", advice) if (start := _describe_start(decision)) else (advice,)
+    )
 
 
 def _try_more_slots(snapshot: QueueSnapshot, task: Task) -> Iterator[str]:

@@ -45,6 +45,7 @@ from iarnet.models.workflow_io import ChangeRequest
 from iarnet.store.cost_repository import CostRepository
 from iarnet.store.group_repository import GroupRepository
 from iarnet.store.project_repository import ProjectRepository, RoleBindingRepository
+from iarnet.store.quota_repository import QuotaRepository
 
 Clock = Callable[[], datetime]
 
@@ -930,6 +931,10 @@ class Store(Protocol):
     @property
     def projects(self) -> ProjectRepository:
         """Projects, and the projects of application names."""
+
+    @property
+    def quotas(self) -> QuotaRepository:
+        """The quotas of projects."""
 
     @property
     def role_bindings(self) -> RoleBindingRepository:

@@ -23,6 +23,7 @@ from iarnet.store.placements import SqlPlacementRepository
 from iarnet.store.pools import SqlPoolRepository
 from iarnet.store.projects import SqlProjectRepository
 from iarnet.store.providers import SqlProviderRepository
+from iarnet.store.quotas import SqlQuotaRepository
 from iarnet.store.revisions import SqlRevisionRepository
 from iarnet.store.role_bindings import SqlRoleBindingRepository
 from iarnet.store.scheduler import SqlSchedulerRepository
@@ -56,6 +57,7 @@ class SqlStore:
         self.scheduler = SqlSchedulerRepository(database)
         self.peers = SqlPeerRepository(database, clock)
         self.ledger = SqlResourceLedger(database, clock)
+        self.quotas = SqlQuotaRepository(database, clock)
         self.task_templates = SqlTaskTemplateRepository(database)
         self.tasks = SqlTaskRepository(database, clock)
         self.placements = SqlPlacementRepository(database)

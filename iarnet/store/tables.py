@@ -37,6 +37,7 @@ from iarnet.models.plan import Plan
 from iarnet.models.pool import Pool
 from iarnet.models.preemption import Preemption
 from iarnet.models.provider import ProviderRegistration, ProviderState
+from iarnet.models.quota import Quota
 from iarnet.models.sharing import PeerLease
 from iarnet.models.source import GitSource, SourceSnapshot
 from iarnet.models.task import Task, TaskLogLine
@@ -370,6 +371,14 @@ lent_record_numbers = Table(
     metadata,
     Column("peer_id", Text, primary_key=True),
     Column("number", BigInteger, nullable=False),
+)
+
+quotas = Table(
+    "quotas",
+    metadata,
+    Column("project", Text, ForeignKey("projects.name", ondelete="CASCADE"), primary_key=True),
+    Column("quota", JsonDocument(Quota), nullable=False),
+    Column("exceeded_since", UtcDateTime),
 )
 
 peer_leases = Table(

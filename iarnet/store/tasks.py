@@ -19,6 +19,7 @@ from iarnet.models.workload import is_task_app
 from iarnet.placement.capacity import allocatable_resources, enforced_resources
 from iarnet.placement.preemption import name_victim
 from iarnet.planning.gang_lifecycle import concerns_gang, settle_gang
+from iarnet.planning.quota_admission import require_possible_quota_fit
 from iarnet.planning.task_lifecycle import begin_attempt, build_task_lease, mark_preempted, skip_task
 from iarnet.store.app_names import filter_by_project, require_project
 from iarnet.store.base import Clock
@@ -26,6 +27,7 @@ from iarnet.store.database import Database
 from iarnet.store.ledger import mark_leases, release_leases, replace_lease_devices, reserve_leases, set_lease_expiry
 from iarnet.store.placements import delete_withdrawn_decision, save_decision
 from iarnet.store.pools import require_pools
+from iarnet.store.quota_checks import read_quota
 from iarnet.store.statements import delete_rows, select_rows
 from iarnet.store.tables import task_dependencies, tasks
 from iarnet.store.task_files import add_file_references
@@ -186,6 +188,15 @@ class SqlTaskRepository:
             await self._database.write(lambda connection: connection.execute(_CLEAR_NOTICE, rows))
 
 
+def mark_tasks(connection: Connection, task_ids: Collection[str], preemption: Preemption) -> bool:
+    """Mark the active tasks that are not ending as preempted, and return whether there were any."""
+    found = (_find(connection, id) for id in task_ids)
+    running = [task for task in found if task and task.active_attempt and not task.is_ending]
+    for task in running:
+        _save(connection, mark_preempted(task, preemption), notify=False)
+    return bool(running)
+
+
 def _submit(connection: Connection, submitted: Sequence[Task], now: datetime) -> list[Task]:
     project = submitted[0].project
     if existing := [found for task in submitted if (found := _find(connection, task.id))]:
@@ -197,6 +208,7 @@ def _submit(connection: Connection, submitted: Sequence[Task], now: datetime) ->
             )
         return existing
     require_project(connection, project)
+    require_possible_quota_fit(read_quota(connection, project), submitted)
     require_pools(connection, (task.spec.placement.pool for task in submitted))
     own = {task.id for task in submitted}
     dependencies = sorted({id for task in submitted for id in task.dependencies} - own)

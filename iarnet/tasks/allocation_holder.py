@@ -46,6 +46,7 @@ class AllocationHolder:
                 await self._release_at_owner(allocation)
                 return await self._requeue(allocation, cause.message)
             if preemption := allocation.attempts[-1].preemption:
+                await self._release_at_owner(allocation)  # reclaimed for a quota, of which its owner knows nothing
                 return await self._requeue(allocation, preemption.describe())
             if time.monotonic() >= check_at or lifecycle.get_terms(allocation).renew_until:
                 try:

@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 import structlog
 
-from iarnet.errors import IarnetError, InsufficientCapacity, NotFound
+from iarnet.errors import IarnetError, InsufficientCapacity, NotFound, QuotaExceeded
 from iarnet.models.lease import Lease, select_counted
 from iarnet.models.provider import ProviderState
 from iarnet.models.task import ACTIVE_STATES, WAITING_STATES, Task, TaskNotice
@@ -16,6 +16,7 @@ from iarnet.models.task_queue import ProviderRefusal, QueueSnapshot, TaskAssignm
 from iarnet.models.workload import is_task_app
 from iarnet.placement.capacity import add_reservation, group_by_ledger
 from iarnet.placement.explanations import explain_placements
+from iarnet.placement.fair_share import select_turn_takers
 from iarnet.placement.task_queue import QueueDecision, plan_dispatch
 from iarnet.planning.node_selection import is_provider_stale
 from iarnet.planning.task_lifecycle import begin_attempt
@@ -109,7 +110,10 @@ class TaskDispatcher:
                 remaining = await end_overdue_requests(self._store.tasks, queued, pending, self._clock())
                 await self._start_members([task for task in reversed(queued) if task.spec.allocation])
                 snapshot = await self._build_snapshot(remaining, pending)
-                self.turns.offer(remaining[::-1], snapshot.providers)
+                # Those for which a peer is being asked keep the turn.
+                asked = [task for task in reversed(remaining) if task.id in pending]
+                takers = select_turn_takers(snapshot.queued, snapshot.active, snapshot.accounts, asked)
+                self.turns.offer(takers, snapshot.providers)
                 await self._dispatch(snapshot, pending)
             else:
                 self.turns.offer((), ())
@@ -119,10 +123,10 @@ class TaskDispatcher:
         finally:
             self._notices_due.set()
 
-    async def take_snapshot(self) -> QueueSnapshot:
-        """Return the input that a pass would give to `plan_dispatch` now. Nothing is changed."""
+    async def take_snapshot(self, *projects: str) -> QueueSnapshot:
+        """Return the input that a pass would give to `plan_dispatch` now, with the accounts of further projects."""
         pending = self._peers.list_pending()
-        return await self._build_snapshot(await self._store.tasks.list_tasks(["queued"]), pending)
+        return await self._build_snapshot(await self._store.tasks.list_tasks(["queued"]), pending, projects)
 
     async def restart_missing_workflows(self) -> None:
         """Start the workflow of each unfinished task that has none, for example because it was terminated."""
@@ -141,7 +145,9 @@ class TaskDispatcher:
             except NotFound:
                 await self._workflows.notify_existing(workflow_id, TaskNotice(node=self._policy.node))
 
-    async def _build_snapshot(self, queued: Sequence[Task], pending: Mapping[str, str]) -> QueueSnapshot:
+    async def _build_snapshot(
+        self, queued: Sequence[Task], pending: Mapping[str, str], projects: Iterable[str] = ()
+    ) -> QueueSnapshot:
         """Read the rest of a snapshot. `queued` is newest first, and `pending` has provider IDs by task ID."""
         active, now = await self._store.tasks.list_tasks(ACTIVE_STATES), time.monotonic()
         borrowed = await self._list_borrowed_tasks()
@@ -157,15 +163,19 @@ class TaskDispatcher:
                     states[sibling], [task.spec.resources.to_resources()], task.spec.devices
                 )
         paused = [ProviderRefusal(id, pause.reason) for id, pause in self._pauses.items() if pause.until > now]
+        accounts = await self._store.quotas.read_accounts({*projects, *(t.project for t in (*queued, *active))})
+        waiting = tuple(task for task in unassigned if task.id not in pending)
+        takers = select_turn_takers(waiting, active, accounts, [task for task in unassigned if task.id in pending])
         return QueueSnapshot(
-            queued=tuple(task for task in unassigned if task.id not in pending),
+            queued=waiting,
             active=tuple(active),
             providers=tuple(states.values()),
             max_concurrent=self._policy.max_concurrent,
             refusals=(*self._peers.refusals, *paused, *self._refuse_stale(states.values())),
             borrowed=borrowed,
             nominations=self.preemptor.list_nominations(),
-            deferred=self.turns.list_deferred(unassigned, states.values()),
+            deferred=self.turns.list_deferred(takers, states.values()),
+            accounts=accounts,
             context=await self._contexts.load_for_queue(known, active, queued, [*pending.values()]),
         )
 
@@ -204,7 +214,8 @@ class TaskDispatcher:
             if any(assignment.provider.info.node_id for _, assignment in members):
                 self._peers.add(members)
                 continue
-            await tasks.assign_all([assignment for _, assignment in members], limit)
+            with suppress(QuotaExceeded):  # used up in the meantime, which must not hold up other projects
+                await tasks.assign_all([assignment for _, assignment in members], limit)
             fault_injection.crash_if_fault_armed("task.assigned")
             if self.turns.heads:  # the next pass gives up the turn
                 self.wake()

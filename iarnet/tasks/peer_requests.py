@@ -8,7 +8,7 @@ from zlib import crc32
 
 import structlog
 
-from iarnet.errors import IarnetError, InsufficientCapacity
+from iarnet.errors import IarnetError, InsufficientCapacity, QuotaExceeded
 from iarnet.models.devices import DeviceGrant
 from iarnet.models.provider import ProviderInfo, ProviderState
 from iarnet.models.task import Task, TaskSpec
@@ -78,7 +78,7 @@ class PeerRequests:
                 task, assignment = pending[0]
                 try:
                     devices = await self._reservations.reserve(info, task)
-                    await self._tasks.assign_all([_confirm(assignment, devices)], self._max_active)
+                    await self._assign(task, _confirm(assignment, devices))
                 except Exception as error:
                     self._add_refusal(info, task, error)
                     return
@@ -87,6 +87,13 @@ class PeerRequests:
         finally:
             del self._pending[info.id]
             self._on_change()
+
+    async def _assign(self, task: Task, assignment: TaskAssignment) -> None:
+        try:
+            await self._tasks.assign_all([assignment], self._max_active)
+        except QuotaExceeded:  # used up in the meantime; as a refusal, it would close the provider to other projects
+            await self._release([(task, assignment.provider.info)])
+            await asyncio.sleep(_MIN_WAIT_S)
 
     async def _request_gang(self, members: Sequence[tuple[Task, TaskAssignment]]) -> None:
         """Reserve for all members and assign them, or release everything (decision 0160)."""
