@@ -14,6 +14,7 @@ from api import errors
 from api.access import Authenticator, create_authenticator
 from api.console.middleware import ConsoleMiddleware
 from api.context import ApiContext
+from api.middleware.audit import AuditMiddleware
 from api.middleware.auth import AuthMiddleware
 from api.middleware.body_limit import BodyLimitMiddleware
 from api.middleware.request_log import RequestLogMiddleware
@@ -26,6 +27,7 @@ from api.routes import (
     allocations,
     app_analysis,
     apps,
+    audit,
     ca,
     change_notices,
     changes,
@@ -107,6 +109,7 @@ TAGS = [
     {"name": "logs", "description": "Instance logs, build logs and exec"},
     {"name": "placement", "description": "Placement decisions, their reasons, and simulations"},
     {"name": "events", "description": "Event logs of applications and of the node"},
+    {"name": "audit", "description": "The tamper-evident record of who did what"},
     {"name": "settings", "description": "Overrides that apply without a commit"},
     {"name": "registries", "description": "Credentials of private image registries"},
     {"name": "secrets", "description": "Encrypted, write-only secrets"},
@@ -182,6 +185,7 @@ ROUTERS = (
     adoptions.router,
     code.router,
     codec.router,
+    audit.router,
     network.router,
     swagger_ui.router,
 )
@@ -199,6 +203,7 @@ def create_app(context: ApiContext, authenticate: Authenticator | None = None) -
         openapi_url=None,
         redirect_slashes=False,
         middleware=[
+            Middleware(AuditMiddleware),
             Middleware(TemporalUiMiddleware, token=context.token, origin=context.temporal_ui),
             Middleware(RequestLogMiddleware),
             Middleware(ConsoleMiddleware, allowed_hosts=context.allowed_hosts),

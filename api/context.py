@@ -11,8 +11,10 @@ from typing import TYPE_CHECKING
 
 from temporalio.client import Client
 
+from api.rate_limits import RateLimiter
 from api.views.measurement_cache import MeasurementCache
 from iarnet.analysis_service.base import ManifestAnalyzer
+from iarnet.audit.log import AuditLog
 from iarnet.control.adoption import AdoptionService
 from iarnet.gateway.base import Gateway
 from iarnet.groups.service import GroupService
@@ -64,10 +66,12 @@ class ApiContext:
         shared_git_directory: The setting `git.shared_directory`.
         host: Measures the machine that this process runs on.
         log: The newest entries of this process's log.
+        rate_limiter: By default, nothing is limited.
         volume_sizes: Bytes by application, volume key and provider; None if the provider did not report them.
     """
 
     store: Store
+    audit: AuditLog
     temporal: Client
     providers: Providers
     secrets: SecretStore
@@ -106,5 +110,6 @@ class ApiContext:
     configured_policy: PolicyName = "default"
     host: HostMonitor = field(default_factory=HostMonitor)
     log: LogBuffer = field(default_factory=LogBuffer)
+    rate_limiter: RateLimiter = field(default_factory=RateLimiter)
     port_checker: PublishedPortChecker = field(default_factory=PublishedPortChecker)
     volume_sizes: MeasurementCache[tuple[str, str, str], int | None] = field(default_factory=MeasurementCache)

@@ -32,6 +32,8 @@ from iarnet.errors import (
     NotFound,
     PayloadTooLarge,
     PrerequisiteMissing,
+    StoreUnavailable,
+    TooManyRequests,
     Unauthorized,
     error_from_details,
 )
@@ -91,9 +93,17 @@ class MethodNotAllowed(IarnetError):
 
 def error_responses(*kinds: type[IarnetError]) -> dict[int | str, dict[str, Any]]:
     """Return a route's OpenAPI error responses: `kinds` plus the errors that every route can return."""
-    common: list[type[IarnetError]] = [InvalidInput, Unauthorized, Forbidden, PayloadTooLarge, Incident]
+    common: list[type[IarnetError]] = [
+        InvalidInput,
+        Unauthorized,
+        Forbidden,
+        PayloadTooLarge,
+        TooManyRequests,
+        Incident,
+        StoreUnavailable,
+    ]
     by_status: dict[int, list[type[IarnetError]]] = {422: []}
-    for kind in (*common, *kinds):
+    for kind in dict.fromkeys((*common, *kinds)):
         by_status.setdefault(kind.status, []).append(kind)
     return {status: _openapi_response(group) for status, group in by_status.items()}
 
@@ -117,6 +127,8 @@ def problem_response(error: IarnetError, headers: dict[str, str] | None = None) 
     """Build the problem+json response for an error."""
     problem = to_problem_details(error)
     extra = {"WWW-Authenticate": "Bearer"} if problem.status == 401 else {}
+    if isinstance(error, TooManyRequests):
+        extra["Retry-After"] = str(error.retry_after_s)
     all_headers = {**(headers or {}), **extra}
     content = problem.model_dump(mode="json")
     return JSONResponse(content, problem.status, media_type="application/problem+json", headers=all_headers)

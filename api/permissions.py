@@ -19,6 +19,7 @@ from starlette.routing import BaseRoute
 from starlette.types import Scope
 
 from api.access import authorize, create_not_found_error, create_undeclared_error
+from api.audit import note_check, record_intent
 from iarnet.errors import InvalidInput
 from iarnet.models.access import OWNED_KINDS, PROJECT_ACTIONS, Action, Principal, Resource, ResourceKind
 from iarnet.models.project import (
@@ -94,6 +95,7 @@ async def get_project(connection: HTTPConnection, principal: PrincipalDep, selec
             f"{principal.name} has several projects, and none is selected.", where="project", hint=hint
         )
     await _enter_project(connection, principal, project)
+    await record_intent(connection)
     return project
 
 
@@ -135,6 +137,10 @@ class Requirement:
 
     async def __call__(self, connection: HTTPConnection, principal: PrincipalDep) -> None:
         """Authorize the request. Raises `Forbidden`, or `NotFound` for a resource in a foreign project."""
+        await self._authorize(connection, principal)
+        await record_intent(connection)
+
+    async def _authorize(self, connection: HTTPConnection, principal: Principal) -> None:
         keys = _TASK_PARAMETERS if self.kind == "task" else (_PATH_PARAMETERS.get(self.kind, ""),)
         name = next((connection.path_params[key] for key in keys if key in connection.path_params), "")
         resource = Resource(kind=self.kind, name=name)
@@ -159,12 +165,13 @@ async def authorize_resource(connection: HTTPConnection, action: Action, resourc
     """
     principal: Principal = connection.user
     is_held = principal.list_projects(action) != frozenset()
-    project = await _find_project(_get_store(connection), resource) if is_held else None
+    project = await _find_project(_get_store(connection), resource)
     located = resource.model_copy(update={"project": project})
     _record_check(connection, action, located)
     if is_held and action not in principal.actions and not (project and principal.can_see(project)):
         raise create_not_found_error(resource)
-    authorize(principal, action, located)
+    # Without the action, the caller must not learn the project.
+    authorize(principal, action, located if is_held else resource.model_copy(update={"project": None}))
     return located
 
 
@@ -227,6 +234,7 @@ def _get_store(connection: HTTPConnection) -> Store:
 
 def _record_check(connection: HTTPConnection, action: Action, resource: Resource) -> None:
     connection.scope.setdefault(_CHECKS_KEY, []).append((action, resource))
+    note_check(connection, action, resource)
 
 
 def _list_project_requirements(connection: HTTPConnection) -> list[Requirement]:

@@ -12,6 +12,7 @@ IarnetError
 ├── Unauthorized 401
 ├── Forbidden 403
 ├── NotFound 404
+├── TooManyRequests 429
 ├── Conflict 409
 │   └── AlreadyExists, ChangeInProgress, PortTaken, SpecMismatch, StaleEpoch, VolumeUnavailable,
 │       StopUnconfirmed, ConfirmationRequired, ClockSkew, ProtocolMismatch, MembershipRevoked
@@ -165,6 +166,13 @@ class NotFound(IarnetError):
     """The app, component, provider, revision, deployment or other resource does not exist."""
 
     status = 404
+
+
+class TooManyRequests(IarnetError):
+    """The caller has exceeded a rate limit of the API. Retry after `retry_after_s` seconds."""
+
+    status = 429
+    retry_after_s: int = 1
 
 
 class Conflict(IarnetError):

@@ -1,13 +1,15 @@
 """Create stores from a pre-migrated file; running the migrations would be a third of a small test's time."""
 
 import tempfile
-from functools import cache
+from datetime import UTC, datetime
+from functools import cache, partial
 from pathlib import Path
 
 from sqlalchemy import create_engine
 
+from iarnet.audit.log import AuditLog
 from iarnet.store.alembic_runner import run_migrations
-from iarnet.store.base import Clock
+from iarnet.store.base import Clock, Store
 from iarnet.store.factory import open_store
 from iarnet.store.sql import SqlStore
 
@@ -28,3 +30,8 @@ def _migrated_database() -> bytes:
             run_migrations(connection)
         engine.dispose()
         return file.read_bytes()
+
+
+def create_audit_log(store: Store, clock: Clock = partial(datetime.now, UTC), token: str = "") -> AuditLog:
+    """Return the audit log of a store, with a fixed key."""
+    return AuditLog(store.audit, clock, secrets_key=b"k" * 32, token=token)

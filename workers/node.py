@@ -38,8 +38,10 @@ from activities.reconcile import ReconcileActivities
 from activities.sources import SourceActivities
 from activities.watches import WatchActivities
 from api.context import ApiContext
+from api.rate_limits import RateLimiter
 from iarnet.analysis.overrides import apply_overrides
 from iarnet.analysis_service.project_paths import ProjectPathResolver
+from iarnet.audit.log import AuditLog
 from iarnet.builds.image_tags import name_built_image
 from iarnet.builds.pool import BuilderPool
 from iarnet.config.settings import LoadedSettings, Settings
@@ -67,7 +69,7 @@ from iarnet.runtime import fault_injection
 from iarnet.runtime.address_file import publish_address
 from iarnet.runtime.ssrf_guard import HostAllowlist
 from iarnet.scheduling.context import PlacementContexts
-from iarnet.secrets.encrypted_store import EncryptedSecretStore
+from iarnet.secrets.encrypted_store import EncryptedSecretStore, load_or_create_encryption_key
 from iarnet.sharing.traffic import BorrowedGateways
 from iarnet.sources.code_repository import GitCodeRepository
 from iarnet.sources.git import GitSourceStore
@@ -134,6 +136,8 @@ class NodeAdapters:
 
     owner: str
     store: SqlStore
+    audit: AuditLog
+    rate_limiter: RateLimiter
     secrets: EncryptedSecretStore
     sources: GitSourceStore
     providers: ProviderRegistry
@@ -384,6 +388,10 @@ async def _create_adapters(stack: AsyncExitStack, settings: Settings, environmen
     token = data_directory.read_or_create_token(settings.token_file)
     log_buffer = LogBuffer()
     logging.configure_logging(settings.logging, secrets.redact, token, log_buffer)
+    secrets_key = load_or_create_encryption_key(settings.secrets.key_file)
+    audit = AuditLog(store.audit, utc_now, secrets_key=secrets_key, token=token)
+    stack.push_async_callback(audit.aclose)
+    await stack.enter_async_context(run_in_background(audit.run(), "audit log"))
     peer_calls, peer_methods = NodePeerCalls(), PeerMethods()
     provider_calls = LoopbackCalls(peer_calls, peer_methods)
     sources = analysis.create_source_store(
@@ -470,6 +478,8 @@ async def _create_adapters(stack: AsyncExitStack, settings: Settings, environmen
     return NodeAdapters(
         owner,
         store,
+        audit,
+        RateLimiter.from_settings(settings.rate_limits, utc_now),
         secrets,
         sources,
         providers,
@@ -694,6 +704,8 @@ def _create_api_context(
 ) -> ApiContext:
     return ApiContext(
         store=adapters.store,
+        audit=adapters.audit,
+        rate_limiter=adapters.rate_limiter,
         temporal=connected.client,
         providers=ApiProviders(adapters.providers, supervisor.local_cluster),
         secrets=adapters.secrets,

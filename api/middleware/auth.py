@@ -21,8 +21,9 @@ from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from api.access import Authenticator, compare_tokens
 from api.errors import problem_response
+from api.middleware.audit import admit_request
 from api.middleware.login_page import login_page_response
-from iarnet.errors import Forbidden, IarnetError, Unauthorized
+from iarnet.errors import Forbidden, IarnetError, TooManyRequests, Unauthorized
 from iarnet.models.access import ANONYMOUS, Principal
 
 _DOCS_READER = Principal(name="docs-reader", actions=frozenset({"docs.read"}))
@@ -51,13 +52,14 @@ class AuthMiddleware:
             return await self.app(scope, receive, send)
         request = HTTPConnection(scope)
         outcome = ANONYMOUS if scope["path"] in self.public_paths else await self._check_request(request)
+        outcome = admit_request(request, outcome)
         if isinstance(outcome, Principal):
             scope["user"] = outcome
             if SUBPROTOCOL in scope.get("subprotocols", ()):
                 send = _with_subprotocol(send)
             return await self.app(scope, receive, self._with_docs_cookie(request, send))
         error = outcome
-        if scope["type"] == "websocket":
+        if scope["type"] == "websocket" and not isinstance(error, TooManyRequests):
             return await send({"type": "websocket.close", "code": 1008, "reason": error.code})
         page = login_page_response(request) if isinstance(error, Unauthorized) else None
         return await (page or problem_response(error))(scope, receive, send)

@@ -29,7 +29,7 @@ def get_ui_codec_path(token: str) -> str:
 class TemporalUiMiddleware:
     """ASGI middleware that turns the web UI's decode requests into authenticated ones.
 
-    It must be the outermost, so that the key is not logged. `origin` is empty if the node has no embedded UI.
+    It must precede the request log, which would show the key. `origin` is empty if the node has no embedded UI.
     """
 
     app: ASGIApp

@@ -23,6 +23,7 @@ from iarnet.config.gossip import GossipSettings
 from iarnet.config.host import HostMonitorSettings
 from iarnet.config.kubernetes import KubernetesSettings
 from iarnet.config.network import NetworkSettings
+from iarnet.config.rate_limits import ProxyNetwork, RateLimitSettings
 from iarnet.config.scheduler import SchedulerSettings
 from iarnet.config.sections import (
     AnalysisSettings,
@@ -89,6 +90,9 @@ class Settings(Value):
     allowed_hosts: tuple[str, ...] = Field(
         default=(), description="additional host names that the API accepts in the `Host` header"
     )
+    trusted_proxies: tuple[ProxyNetwork, ...] = Field(
+        default=(), description="addresses or networks of the reverse proxies whose `X-Forwarded-For` header is used"
+    )
     initial_peers: tuple[PeerAddress, ...] = Field(default=(), description="peers to contact first (`host:port`)")
     workspace_dir: FilePath = Field(
         default_factory=lambda data: data["data_dir"] / "workspaces",
@@ -112,6 +116,7 @@ class Settings(Value):
     system_reserve: SystemReservedResources = SystemReservedResources()
     logging: LoggingSettings = LoggingSettings()
     tls: TlsSettings = TlsSettings()
+    rate_limits: RateLimitSettings = RateLimitSettings()
     grpc: GrpcSettings = GrpcSettings()
     discovery: DiscoverySettings = DiscoverySettings()
     network: NetworkSettings = NetworkSettings()

@@ -42,6 +42,7 @@ from iarnet.models.traffic import Endpoint, EndpointState, Route, Service
 from iarnet.models.usage import UsagePoint, UsageReport
 from iarnet.models.volume import VolumeRecord
 from iarnet.models.workflow_io import ChangeRequest
+from iarnet.store.audit_repository import AuditRepository
 from iarnet.store.cost_repository import CostRepository
 from iarnet.store.group_repository import GroupRepository
 from iarnet.store.project_repository import ProjectRepository, RoleBindingRepository
@@ -947,6 +948,10 @@ class Store(Protocol):
     @property
     def app_details(self) -> AppDetailsRepository:
         """The current records of many applications at once."""
+
+    @property
+    def audit(self) -> AuditRepository:
+        """The audit log."""
 
     @property
     def deployments(self) -> DeploymentRepository:

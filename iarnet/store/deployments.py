@@ -14,6 +14,7 @@ from iarnet.models.plan import ChangeCause, Plan
 from iarnet.models.workflow_io import ChangeRequest
 from iarnet.store.app_names import read_last_deployment
 from iarnet.store.apps import create_app, delete_app, read_app, update_app
+from iarnet.store.audit_entries import audit_deployment
 from iarnet.store.base import Clock
 from iarnet.store.database import Database
 from iarnet.store.statements import select_rows
@@ -67,6 +68,7 @@ class SqlDeploymentRepository:
             _require_not_superseded(connection, deployment)
             values = {"status": status, "failure": failure, "finished_at": now}
             _update(connection, deployment_id, progress, **values)
+            audit_deployment(connection, deployment, status, now)
             if deployment.cause == "delete" and status == "succeeded":
                 # Same transaction: a client that sees the result may re-create the app, which must not be deleted.
                 delete_app(connection, deployment.app, now)
@@ -175,6 +177,7 @@ def _begin(connection: Connection, begin: BeginChangeInput, now: datetime) -> De
     }
     update_app(connection, app.name, values)
     connection.execute(deployments.insert(), {**dict(deployment), "request": begin.request})
+    audit_deployment(connection, deployment, "running", now)
     return deployment
 
 
@@ -196,6 +199,7 @@ def _supersede(connection: Connection, deployment: Deployment, now: datetime) ->
         app=deployment.app, deployment_id=deployment.id, status="failed", failure=SUPERSEDED_FAILURE
     )
     _update(connection, deployment.id, progress, status="failed", failure=SUPERSEDED_FAILURE, finished_at=now)
+    audit_deployment(connection, deployment, "failed", now)
 
 
 def _require_not_superseded(connection: Connection, deployment: Deployment) -> None:

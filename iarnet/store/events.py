@@ -7,6 +7,7 @@ from typing import Any
 from sqlalchemy import Connection, Row, Text, bindparam, delete, func, select, text, type_coerce
 
 from iarnet.models.app import AppEvent
+from iarnet.store.audit_entries import audit_events
 from iarnet.store.base import Clock
 from iarnet.store.database import Database
 from iarnet.store.statements import select_rows, upsert_row
@@ -120,6 +121,7 @@ def insert_events(connection: Connection, added: Sequence[AppEvent]) -> list[int
         # IDs are assigned before commit. Without the lock, a reader that follows by ID could see 6 before 5 and never
         # read 5.
         connection.execute(text("LOCK TABLE events IN SHARE ROW EXCLUSIVE MODE"))
+    audit_events(connection, added)
     rows = ({"app": event.app, "actor": event.actor, "event": event} for event in added)
     return [connection.execute(_INSERT_EVENT, row).scalar_one() for row in rows]
 

@@ -1,6 +1,6 @@
 """The rows of the ledger. Every insertion, change and deletion of one passes through `write_leases`."""
 
-from collections.abc import Collection, Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from datetime import datetime
 from typing import Any
 
@@ -9,6 +9,7 @@ from sqlalchemy import ColumnElement, Connection, Row, Select, bindparam, delete
 from iarnet.models.lease import Lease, LeaseChange
 from iarnet.models.resources import Resources
 from iarnet.store import tables
+from iarnet.store.audit_entries import audit_lease_changes
 from iarnet.store.metering import meter_lease_changes
 
 _lease = tables.leases.c
@@ -56,9 +57,10 @@ def row_to_lease(row: Row[Any]) -> Lease:
     return Lease(**values, resources=resources)
 
 
-def _notify_listeners(connection: Connection, changes: Iterable[LeaseChange]) -> None:
+def _notify_listeners(connection: Connection, changes: Collection[LeaseChange]) -> None:
     """Pass the changes to everything that must commit together with the ledger."""
     meter_lease_changes(connection, changes)
+    audit_lease_changes(connection, changes)
 
 
 def _list_changes(before: Mapping[str, Lease], after: Mapping[str, Lease], now: datetime) -> Iterator[LeaseChange]:

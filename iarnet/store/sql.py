@@ -5,6 +5,7 @@ from collections.abc import AsyncGenerator
 from iarnet.models.change_notice import ChangeBatch
 from iarnet.store.app_details import SqlAppDetailsRepository
 from iarnet.store.apps import SqlAppRepository
+from iarnet.store.audit import SqlAuditRepository
 from iarnet.store.base import Clock
 from iarnet.store.controls import SqlControlRepository
 from iarnet.store.costs import SqlCostRepository
@@ -46,6 +47,7 @@ class SqlStore:
         self.role_bindings = SqlRoleBindingRepository(database)
         self.apps = SqlAppRepository(database, clock)
         self.app_details = SqlAppDetailsRepository(database)
+        self.audit = SqlAuditRepository(database)
         self.deployments = SqlDeploymentRepository(database, clock)
         self.revisions = SqlRevisionRepository(database, clock)
         self.events = SqlEventRepository(database, clock)

@@ -610,6 +610,31 @@ pools = Table(
 )
 
 # Every read of the providers' states reads these rows.
+# IDs are never reused, so a request cannot replace another one's intent after its own was sealed.
+audit_queue = Table(
+    "audit_queue",
+    metadata,
+    Column("id", BigInteger().with_variant(Integer, "sqlite"), primary_key=True),
+    Column("entry", Text, nullable=False),
+    Column("hold_until", UtcDateTime),
+    sqlite_autoincrement=True,
+)
+
+# Plain types, so that a damaged row can be read and reported. `time_us` is in Unix microseconds.
+audit_records = Table(
+    "audit_records",
+    metadata,
+    Column("sequence", BigInteger().with_variant(Integer, "sqlite"), primary_key=True, autoincrement=False),
+    Column("time_us", BigInteger, nullable=False),
+    *(
+        Column(name, Text, nullable=False)
+        for name in ("actor", "source", "project", "action", "target_kind", "target")
+    ),
+    *(Column(name, Text, nullable=False) for name in ("outcome", "details", "previous_hash", "hash", "signature")),
+    Index(None, "project", "sequence"),
+    Index(None, "actor", "source", "action"),
+)
+
 swarm_groups = Table(
     "swarm_groups",
     metadata,

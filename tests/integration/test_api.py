@@ -52,7 +52,7 @@ from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertex
 from iarnet.store.base import Store
 from tests.contract.store import builders
 from tests.registries import OfflineRegistryClient
-from tests.stores import new_store
+from tests.stores import create_audit_log, new_store
 from tests.unit.api.conftest import inspect_memory_provider, skip_refresh
 
 TOKEN = "correct-horse"
@@ -302,6 +302,7 @@ def api_context(store: Store, temporal: Client, memory: MemoryProvider, secrets:
 
     return ApiContext(
         store=store,
+        audit=create_audit_log(store),
         temporal=temporal,
         providers=SingleProviderRegistry(memory),
         secrets=secrets,

@@ -20,6 +20,7 @@ from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from tests.integration.gateway_harness import ContinuousLoad, GatewayHarness, Replica, run_gateway_harness
 from tests.registries import OfflineRegistryClient
+from tests.stores import create_audit_log
 from tests.unit.api.conftest import (
     BASE,
     TOKEN,
@@ -48,6 +49,7 @@ async def harness(tmp_path: Path) -> AsyncIterator[GatewayHarness]:
 async def client(harness: GatewayHarness) -> AsyncIterator[httpx.AsyncClient]:
     services = ApiContext(
         store=harness.store,
+        audit=create_audit_log(harness.store),
         temporal=await Client.connect("127.0.0.1:1", lazy=True),
         providers=SingleProviderRegistry(MemoryProvider()),
         secrets=EncryptedSecretStore(MemoryCiphertextStore(), b"k" * 32),

@@ -76,6 +76,9 @@ async def _serve_api(settings: Settings, services: ApiContext, listener: socket.
         log_config=None,
         access_log=False,
         lifespan="off",
+        # By default, Uvicorn lets every process on this host choose its source address.
+        proxy_headers=bool(settings.trusted_proxies),
+        forwarded_allow_ips=list(settings.trusted_proxies),
         ws=cast("type[asyncio.Protocol]", _create_websocket_protocol),
         timeout_graceful_shutdown=2,
         ssl_ciphers="ECDHE+AESGCM:ECDHE+CHACHA20",

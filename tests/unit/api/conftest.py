@@ -40,7 +40,7 @@ from iarnet.providers.base import Provider
 from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from tests.registries import OfflineRegistryClient
-from tests.stores import new_store
+from tests.stores import create_audit_log, new_store
 from tests.task_service import add_task_service
 from tests.unit.api.recording_gateway import RecordingGateway
 from workers.payload_codec import create_data_converter
@@ -103,6 +103,7 @@ async def api_context(tmp_path: Path) -> AsyncIterator[ApiContext]:
     store = await new_store(tmp_path / "store.db", clock)
     context = ApiContext(
         store=store,
+        audit=create_audit_log(store),
         temporal=await Client.connect(
             "127.0.0.1:1",
             lazy=True,

@@ -42,7 +42,7 @@ from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertex
 from iarnet.store.base import Store
 from tests.peers import StaticNetwork
 from tests.registries import OfflineRegistryClient
-from tests.stores import new_store
+from tests.stores import create_audit_log, new_store
 from tests.task_service import add_task_service
 from tests.unit.api.conftest import inspect_memory_provider, skip_refresh
 from tests.unit.api.recording_gateway import RecordingGateway
@@ -169,6 +169,7 @@ def _api(client: Client, store: Store, data_dir: Path):
     gateway.service_traffic = [ServiceTraffic(app="shop", component="web", recent=recent)]
     context = ApiContext(
         store=store,
+        audit=create_audit_log(store),
         temporal=client,
         providers=connected,
         secrets=EncryptedSecretStore(MemoryCiphertextStore(), b"k" * 32),
