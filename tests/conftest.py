@@ -52,6 +52,16 @@ def pytest_collection_finish() -> None:
     gc_tuning.freeze_and_enable_gc()
 
 
+@pytest.fixture(scope="session", autouse=True)
+def isolated_contexts(tmp_path_factory: pytest.TempPathFactory) -> Iterator[None]:
+    """Keep the CLI away from the contexts in the developer's home directory."""
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv("IARNET_CONTEXTS_FILE", str(tmp_path_factory.getbasetemp() / "contexts.json"))
+        patch.delenv("IARNET_CONTEXT", raising=False)
+        patch.delenv("IARNET_PROJECT", raising=False)
+        yield
+
+
 @pytest.fixture(scope="session")
 def kubernetes_cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator["KubernetesCluster"]:
     """Provide the cluster that all tests of a run share. A wider fixture than `kube` opens its own `scope()`."""

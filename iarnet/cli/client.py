@@ -2,8 +2,9 @@
 
 import json
 import ssl
-from collections.abc import Iterable, Iterator
-from contextlib import contextmanager
+import time
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import closing, contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import IO, TYPE_CHECKING, Any
@@ -16,20 +17,38 @@ from iarnet.errors import IarnetError, InvalidInput, NodeUnreachable, error_from
 if TYPE_CHECKING:
     from websockets.sync.client import ClientConnection
 
+    from iarnet.cli.session_tokens import SessionTokens
+
 _CONNECT_TIMEOUT_S, _READ_TIMEOUT_S = 5.0, 60.0
 # A live stream sends a keep-alive comment every 15 seconds.
 _STREAM_TIMEOUT_S = 45.0
 # The node responds to an upload once it has stored all of it.
 _UPLOAD_TIMEOUT_S = 900.0
+# After a longer `Retry-After`, or more waits, the command fails and says when to retry.
+_MAX_RETRY_AFTER_S, _MAX_RETRIES = 60, 3
 
 
 @dataclass(frozen=True)
 class ApiClient:
-    """Client for one node. Every call raises the error that the node returned, or `NodeUnreachable`."""
+    """Client for one node. Every call raises the error that the node returned, or `NodeUnreachable`.
+
+    Attributes:
+        project: The project that requests select.
+        session: Provides short-lived tokens in place of `token`.
+        notify: Tells the user about a wait for a rate limit.
+    """
 
     address: str
     token: str = field(repr=False)
     ca_file: Path | None = None
+    project: str | None = None
+    session: "SessionTokens | None" = None
+    notify: Callable[[str], None] = lambda _: None
+
+    def call_auth(self, method: str, *path: str, body: Any = None) -> Any:
+        """Send a request to a path under `/api/auth` and return the decoded JSON, if any."""
+        with self._open(method, "/api/auth/" + "/".join(path), _READ_TIMEOUT_S, json=body) as response:
+            return _decode_json(response) if response.read() else None
 
     def get(self, *path: str, **query: Any) -> Any:
         """Send a GET request to a path under `/api/v1` and return the decoded JSON."""
@@ -82,7 +101,7 @@ class ApiClient:
         self.get(*path[:2])
         with connect(
             self.address.replace("http", "ws", 1) + _api_path(path),
-            additional_headers={"Authorization": f"Bearer {self.token}"},
+            additional_headers=self._create_headers(self._get_token()),
             ssl=_ssl_context(self.ca_file) if self.address.startswith("https") else None,
             proxy=None if self.is_local else True,
             compression=None,
@@ -100,15 +119,8 @@ class ApiClient:
         within_s: float,
         content: Iterable[bytes] | None = None,
     ) -> Iterator[httpx.Response]:
-        with self._client(within_s) as client:
-            try:
-                with client.stream(method, _api_path(path), params=_drop_none(query), content=content) as response:
-                    if response.is_error:
-                        response.read()
-                    _raise_for_error(response)
-                    yield response
-            except httpx.TransportError as error:
-                raise self._unreachable(error) from error
+        with self._open(method, _api_path(path), within_s, params=_drop_none(query), content=content) as response:
+            yield response
 
     def _call(
         self,
@@ -129,20 +141,58 @@ class ApiClient:
         body: Any = None,
         within_s: float = _READ_TIMEOUT_S,
     ) -> httpx.Response:
+        with self._open(method, _api_path(path), within_s, params=_drop_none(query), json=body) as response:
+            response.read()
+            return response
+
+    @contextmanager
+    def _open(self, method: str, url: str, within_s: float, **arguments: Any) -> Iterator[httpx.Response]:
+        """Yield a successful response whose body has not been read."""
         with self._client(within_s) as client:
             try:
-                response = client.request(method, _api_path(path), params=_drop_none(query), json=body)
+                with closing(self._send_until_admitted(client, method, url, arguments)) as response:
+                    if response.is_error:
+                        response.read()
+                    _raise_for_error(response)
+                    yield response
             except httpx.TransportError as error:
                 raise self._unreachable(error) from error
+
+    def _send_until_admitted(
+        self, client: httpx.Client, method: str, url: str, arguments: dict[str, Any]
+    ) -> httpx.Response:
+        """Repeat a request with a renewed token, or after `Retry-After`. The node has not acted on a refused one."""
+        rejected, retries = None, 0
+        while True:
+            token = self._get_token(rejected)
+            try:
+                request = client.build_request(method, url, headers=self._create_headers(token), **arguments)
+                response = client.send(request, stream=True)
             except (httpx.InvalidURL, UnicodeError) as error:
-                raise InvalidInput(f"Invalid server URL: {error}", where=self.address) from error
-        _raise_for_error(response)
-        return response
+                raise InvalidInput(f"Invalid server URL or token: {error}", where=self.address) from error
+            if arguments.get("content") is not None:  # a streamed body can be sent only once
+                return response
+            if response.status_code == 401 and self.session and rejected is None:
+                response.close()
+                rejected = token
+            elif (wait_s := _read_retry_after(response)) is not None and retries < _MAX_RETRIES:
+                response.close()
+                self.notify(f"The node's rate limit was reached. Retrying in {wait_s} s...")
+                time.sleep(wait_s)
+                retries += 1
+            else:
+                return response
+
+    def _get_token(self, rejected: str | None = None) -> str:
+        return self.session.get_token(rejected) if self.session else self.token
+
+    def _create_headers(self, token: str) -> dict[str, str]:
+        headers = {"Authorization": token and f"Bearer {token}", "X-IARNet-Project": self.project}
+        return {name: value for name, value in headers.items() if value}
 
     def _client(self, read_s: float) -> httpx.Client:
         return httpx.Client(
             base_url=self.address,
-            headers={"Authorization": f"Bearer {self.token}"} if self.token else {},
             timeout=httpx.Timeout(read_s, connect=_CONNECT_TIMEOUT_S),
             trust_env=not self.is_local,
             verify=_ssl_context(self.ca_file) if self.address.startswith("https") else False,
@@ -174,8 +224,18 @@ def _drop_none(query: dict[str, Any]) -> dict[str, Any]:
 def _ssl_context(ca_file: Path | None) -> ssl.SSLContext:
     context = ssl.create_default_context()
     if ca_file and ca_file.is_file():
-        context.load_verify_locations(ca_file)
+        try:
+            context.load_verify_locations(ca_file)
+        except OSError as error:
+            hint = "Use a readable file with a certificate in PEM format."
+            raise InvalidInput(f"Cannot load the CA certificate: {error}", where=str(ca_file), hint=hint) from error
     return context
+
+
+def _read_retry_after(response: httpx.Response) -> int | None:
+    """Return the seconds to wait after a 429 response, or None if it is not worth waiting."""
+    text = response.headers.get("retry-after", "") if response.status_code == 429 else ""
+    return int(text) if text.isdecimal() and len(text) < 10 and int(text) <= _MAX_RETRY_AFTER_S else None
 
 
 def _raise_for_error(response: httpx.Response) -> None:

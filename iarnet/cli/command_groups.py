@@ -9,7 +9,7 @@ from typer.core import TyperGroup
 
 from iarnet.cli.help import PlainHelpCommand
 
-_EPILOG = "Global options: --json, --server, --token, --config, --data-dir. See `iarnet --help`."
+_EPILOG = "Global options: --json, --project, --context, --server and more. See `iarnet --help`."
 
 
 @dataclass(frozen=True)

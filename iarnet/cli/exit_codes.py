@@ -26,6 +26,7 @@ _EXIT_CODES: tuple[tuple[type[errors.IarnetError], int], ...] = (
     (errors.BadRequest, EXIT_REJECTED),
     (errors.Unauthorized, EXIT_REJECTED),
     (errors.Forbidden, EXIT_REJECTED),
+    (errors.TooManyRequests, EXIT_REJECTED),
     (errors.AccessDenied, EXIT_REJECTED),
     (errors.Conflict, EXIT_CONFLICT),
 )

@@ -11,6 +11,7 @@ import typer
 from typer.core import TyperGroup, TyperOption
 from typer.main import get_command
 
+from iarnet.cli.arguments import is_app_name
 from iarnet.cli.command_groups import add_commands
 from iarnet.cli.command_tree import COMMANDS, HELP_SECTIONS
 from iarnet.cli.exit_codes import EXIT_INTERRUPTED, exit_code_for
@@ -18,9 +19,17 @@ from iarnet.cli.help import format_command_sections
 from iarnet.cli.output import ConsoleOutput
 from iarnet.cli.session import CliSession
 from iarnet.cli.suggestions import suggest_command
-from iarnet.errors import IarnetError
+from iarnet.errors import IarnetError, InvalidInput
 
-GLOBAL_OPTIONS = {"--json": 0, "--server": 1, "--token": 1, "--config": 1, "--data-dir": 1}
+GLOBAL_OPTIONS = {
+    "--json": 0,
+    "--server": 1,
+    "--token": 1,
+    "--context": 1,
+    "--project": 1,
+    "--config": 1,
+    "--data-dir": 1,
+}
 """Global options and the number of values that each takes."""
 
 
@@ -80,11 +89,17 @@ def _create_session(
     ctx: typer.Context,
     as_json: Annotated[bool, typer.Option("--json", help="Print JSON; streams print one object per line.")] = False,
     server: Annotated[
-        str | None, typer.Option(metavar="URL", help="Node URL. Defaults to IARNET_SERVER or the local node.")
+        str | None, typer.Option(metavar="URL", help="Node URL. Defaults to IARNET_SERVER or the context.")
     ] = None,
     token: Annotated[
         str | None,
-        typer.Option("--token", metavar="TOKEN", help="API token. Defaults to IARNET_TOKEN or the local token."),
+        typer.Option("--token", metavar="TOKEN", help="API token. Defaults to IARNET_TOKEN or the context."),
+    ] = None,
+    context: Annotated[
+        str | None, typer.Option(metavar="NAME", help="Context. Defaults to IARNET_CONTEXT or the current one.")
+    ] = None,
+    project: Annotated[
+        str | None, typer.Option(metavar="NAME", help="Project. Defaults to IARNET_PROJECT or that of the context.")
     ] = None,
     config: Annotated[
         Path | None,
@@ -97,6 +112,10 @@ def _create_session(
 ) -> None:
     """Deploy and manage applications from Git repositories."""
     environ = dict(os.environ)
+    for selected in (project, environ.get("IARNET_PROJECT")):
+        if selected and not is_app_name(selected):
+            hint = "Use lowercase letters, digits and dashes. List projects with `iarnet projects ls`."
+            raise InvalidInput("The name of the project is invalid.", where="--project", hint=hint)
     ctx.obj = CliSession(
         output=ConsoleOutput(as_json=as_json, environ=environ),
         environ=environ,
@@ -105,6 +124,8 @@ def _create_session(
         data_dir=data_dir.absolute() if data_dir else None,
         server=server,
         token=token,
+        context=context,
+        project=project,
     )
 
 

@@ -1,8 +1,8 @@
 """State shared by all commands: global options, settings and the API client."""
 
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
-from functools import cached_property
+from dataclasses import dataclass, field, replace
+from functools import cached_property, partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -10,12 +10,15 @@ import typer
 
 from iarnet.cli.output import ConsoleOutput
 from iarnet.config.settings import LoadedSettings, Settings, load_settings
-from iarnet.errors import InvalidConfig, NodeUnreachable, Unauthorized
+from iarnet.errors import InvalidConfig, InvalidInput, NodeUnreachable, Unauthorized
 from iarnet.runtime.address_file import read_live_address
 
 if TYPE_CHECKING:
     from iarnet.cli.client import ApiClient
+    from iarnet.cli.contexts import Context, ContextFile
 
+# Whoever sets one of these means a specific node, whichever context is current.
+_NODE_VARIABLES = ("IARNET_TOKEN", "IARNET_DATA_DIR", "IARNET_CONFIG")
 _NO_NODE_HINT = "Start one with `iarnet up`, or select one with --server and --token."
 
 
@@ -29,7 +32,9 @@ class CliSession:
     config: Path | None = None
     data_dir: Path | None = None
     server: str | None = None
-    token: str | None = None
+    token: str | None = field(default=None, repr=False)
+    context: str | None = None
+    project: str | None = None
 
     def load(self, flags: Mapping[str, Any] | None = None) -> LoadedSettings:
         """Load and validate all settings. Raises `InvalidConfig`."""
@@ -51,25 +56,102 @@ class CliSession:
     @cached_property
     def client(self) -> "ApiClient":
         """API client. Raises `NodeUnreachable` if no address is known, or `Unauthorized` without a token."""
+        project = self.environ.get("IARNET_PROJECT") if self.project is None else self.project
+        if self.selected_context:
+            return self._create_context_client(*self.selected_context, project)
+        address = self._named_server or self.require_local_address()
+        return replace(self.create_client(address), token=self._token(address), project=project or None)
+
+    @cached_property
+    def context_file(self) -> "ContextFile":
+        """The user's file of contexts."""
+        from iarnet.cli.contexts import ContextFile
+
+        return ContextFile.find(self.environ)
+
+    @cached_property
+    def selected_context(self) -> "tuple[str, Context] | None":
+        """The name and content of the stored context that applies; see *Selecting a node* in `docs/cli.md`."""
+        name = self.context or (None if self.server else self.environ.get("IARNET_CONTEXT"))
+        if name and self._named_server:
+            hint = "A context has its own server. Pass only one of them."
+            raise InvalidInput("Both a context and a server are selected.", where="--context", hint=hint)
+        has_token = self.token or self.environ.get("IARNET_TOKEN")
+        if server := self._named_server:
+            if has_token or server == self.local_address:
+                return None
+        elif not name and (self.data_dir or self.config or any(map(self.environ.get, _NODE_VARIABLES))):
+            return None
+        from iarnet.cli.contexts import LOCAL_CONTEXT
+
+        stored = self.context_file.read()
+        name = stored.find_by_server(server) if server else name or stored.current
+        return (name, stored.get(name)) if name and name != LOCAL_CONTEXT else None
+
+    @cached_property
+    def local_address(self) -> str:
+        """The URL of the node in the data directory, or "" if it is not running."""
+        return self._read(self.settings.address_file, read_live_address).rstrip("/")
+
+    def require_local_address(self) -> str:
+        """Return the URL of the local node, or raise `NodeUnreachable`."""
+        if not self.local_address:
+            where = str(self.settings.address_file)
+            raise NodeUnreachable("No local node is running.", where=where, hint=_NO_NODE_HINT)
+        return self.local_address
+
+    def create_client(self, address: str, *, ca_file: Path | None = None) -> "ApiClient":
+        """Return a client without a token. Without `ca_file`, it also trusts the local node's certificate."""
         # Imported lazily: httpx would add a tenth to the import time of a node, which needs no client.
         from iarnet.cli.client import ApiClient
 
-        explicit = self.server or self.environ.get("IARNET_SERVER")
-        local_address = self._read(self.settings.address_file, read_live_address)
-        address = (explicit or local_address).rstrip("/")
-        if not address:
-            raise NodeUnreachable(
-                "No local node is running.", where=str(self.settings.address_file), hint=_NO_NODE_HINT
-            )
-        ca_file = self.settings.tls.cert_file if self.settings.tls.enabled else None
-        return ApiClient(address, self._token(address, local_address.rstrip("/")), ca_file)
+        ca_file = ca_file or (self.settings.tls.cert_file if self.settings.tls.enabled else None)
+        return ApiClient(address, "", ca_file, notify=partial(self.output.print_note, style="yellow"))
 
-    def _token(self, address: str, local_address: str) -> str:
-        if explicit := self.token or self.environ.get("IARNET_TOKEN"):
+    def reconnect(self) -> "ApiClient":
+        """Return a client for the same node. A local node may have another port after a restart."""
+        from iarnet.cli.contexts import LOCAL_CONTEXT
+
+        if self.selected_context or self._named_server:
+            return self.client
+        return replace(self, context=LOCAL_CONTEXT).client
+
+    def warn_if_overridden(self, current: str) -> None:
+        """Warn if the environment makes other commands ignore the current context."""
+        from iarnet.cli.contexts import LOCAL_CONTEXT
+
+        named = self.environ.get("IARNET_CONTEXT")
+        variables = ("IARNET_CONTEXT", "IARNET_SERVER", *(() if current == LOCAL_CONTEXT else _NODE_VARIABLES))
+        if named != current and (variable := next(filter(self.environ.get, variables), None)):
+            warning = f"warning: {variable} overrides the current context. Unset it, or pass --context {current}."
+            self.output.print_note(warning, style="yellow")
+
+    @property
+    def _named_server(self) -> str:
+        return (self.server or ("" if self.context else self.environ.get("IARNET_SERVER", ""))).rstrip("/")
+
+    def _create_context_client(self, name: str, context: "Context", project: str | None) -> "ApiClient":
+        from iarnet.cli.session_tokens import SessionTokens
+
+        anonymous, credential = self.create_client(context.server, ca_file=context.ca_file), context.credential
+        client = replace(anonymous, project=context.project if project is None else project or None)
+        if self.token:
+            return replace(client, token=self.token)
+        if credential is None:
+            hint = f"Run `iarnet login --context {name}`, or `iarnet context use local` for the local node."
+            raise Unauthorized(f"You are not signed in to the context {name}.", where=context.server, hint=hint)
+        if not credential.refresh_token:
+            return replace(client, token=credential.token)
+        return replace(client, session=SessionTokens(self.context_file, name, credential, anonymous))
+
+    def _token(self, address: str) -> str:
+        # IARNET_TOKEN belongs to IARNET_SERVER if that is set, so `--context local` must not send it.
+        is_foreign = self.context and self.environ.get("IARNET_SERVER")
+        if explicit := self.token or (None if is_foreign else self.environ.get("IARNET_TOKEN")):
             return explicit
-        if address != local_address:
+        if address != self.local_address:
             # Never send the local node's token to a user-supplied address.
-            hint = "Pass --token or set IARNET_TOKEN."
+            hint = "Run `iarnet login SERVER`, pass --token or set IARNET_TOKEN."
             raise Unauthorized("No token is configured for this node.", where=address, hint=hint)
         file = self.settings.token_file
         if file.exists() and file.stat().st_mode & 0o077:

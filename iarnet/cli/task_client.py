@@ -2,7 +2,6 @@
 
 import time
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import replace
 from functools import partial
 from queue import Empty, Queue, SimpleQueue
 from threading import Thread
@@ -126,7 +125,7 @@ class TaskClient:
         while True:
             try:
                 if self._failing_since is not None:
-                    self._client = replace(self._session).client  # a restarted node may have another port
+                    self._client = self._session.reconnect()
                 result = request(self._client)
             except IarnetError as error:
                 if not _is_outage(error):

@@ -19,7 +19,7 @@ ENV_ALIASES = {
     "IARNET_GPU_LIMIT": "resource_limits.gpu",
 }
 # Variables of the CLI, the setup scripts and the tests.
-_NON_CONFIG_VARIABLES = re.compile(r"IARNET_(CONFIG|SERVER|TOKEN|CACHE|FAULTS|TEST_.*)")
+_NON_CONFIG_VARIABLES = re.compile(r"IARNET_(CONFIG|SERVER|TOKEN|PROJECT|CONTEXT|CONTEXTS_FILE|CACHE|FAULTS|TEST_.*)")
 # Kubernetes injects these into every container if a Service is named "iarnet".
 _KUBERNETES_SERVICE_LINKS = re.compile(
     r"IARNET_(.*_)?(SERVICE_HOST|SERVICE_PORT(_.*)?|PORT(_\d+_(TCP|UDP|SCTP)(_.*)?)?)"

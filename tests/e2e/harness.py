@@ -88,6 +88,7 @@ class NodeProcess:
         first = 10_000 + zlib.crc32(self.name.encode()) % 4096 * 5
         return clean | {
             "IARNET_DATA_DIR": str(self.data),
+            "IARNET_CONTEXTS_FILE": str(self.directory / "contexts.json"),
             "IARNET_NODE_NAME": self.name,
             "IARNET_LISTEN_ADDR": "127.0.0.1:0",
             "IARNET_PEER_LISTEN_ADDR": "none",

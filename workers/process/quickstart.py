@@ -199,7 +199,11 @@ class Quickstart:
     def _environment(self) -> dict[str, str]:
         """Return the node's environment. It allows `file://` URLs, because the example is a local repository."""
         overrides = {"IARNET_DATA_DIR": str(self._data), "IARNET_GIT__ALLOW_FILE": "true"}
-        return {**os.environ, **self._settings, **overrides}
+        # The example belongs on this node, whichever context or project the shell selects.
+        inherited = {
+            key: value for key, value in os.environ.items() if key not in ("IARNET_CONTEXT", "IARNET_PROJECT")
+        }
+        return {**inherited, **self._settings, **overrides}
 
     def _read_address(self) -> str:
         return read_live_address(self._data / "address")

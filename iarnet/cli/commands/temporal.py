@@ -6,6 +6,7 @@ import typer
 
 from iarnet.cli.session import get_session
 from iarnet.cli.temporal_profile import find_config_file, write_profile
+from iarnet.errors import InvalidInput
 
 
 def set_up_temporal(
@@ -20,6 +21,9 @@ def set_up_temporal(
     """
     session = get_session(ctx)
     client = session.client
+    if client.session:
+        hint = "Pass an API token from `iarnet tokens create` with --token, or use `--context local`."
+        raise InvalidInput("The Temporal CLI cannot renew the token of a session.", where="--token", hint=hint)
     found = client.get("codec")
     file = find_config_file(session.environ)
     codec = {"endpoint": client.address + found["codec_path"], "auth": f"Bearer {client.token}"}
