@@ -8,14 +8,19 @@ from iarnet.models.access import LOCAL_ADMINISTRATOR, Action, Principal, Resourc
 from iarnet.models.project import project_not_found_error
 
 Authenticator = Callable[[str], Awaitable[Principal | None]]
-"""Returns the principal that a bearer token identifies, or None if the token is invalid."""
+"""Returns the principal that a bearer token identifies, or None if the token is invalid. Raises `IarnetError`."""
 
 
-def create_authenticator(token: str) -> Authenticator:
-    """Return an authenticator that identifies the holder of the node's token as the local administrator."""
+def create_authenticator(token: str, authenticate_user: Authenticator | None = None) -> Authenticator:
+    """Return an authenticator that identifies the holder of the node's token as the local administrator.
+
+    Any other token is passed to `authenticate_user`, or without it is invalid.
+    """
 
     async def authenticate(presented: str) -> Principal | None:
-        return LOCAL_ADMINISTRATOR if compare_tokens(presented, token) else None
+        if compare_tokens(presented, token):
+            return LOCAL_ADMINISTRATOR
+        return await authenticate_user(presented) if authenticate_user else None
 
     return authenticate
 

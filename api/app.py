@@ -18,6 +18,7 @@ from api.middleware.audit import AuditMiddleware
 from api.middleware.auth import AuthMiddleware
 from api.middleware.body_limit import BodyLimitMiddleware
 from api.middleware.request_log import RequestLogMiddleware
+from api.middleware.stream_revocation import StreamRevocationMiddleware
 from api.middleware.temporal_ui import TemporalUiMiddleware
 from api.openapi import swagger_ui
 from api.openapi.schema import tighten_openapi_schema
@@ -28,6 +29,7 @@ from api.routes import (
     app_analysis,
     apps,
     audit,
+    auth,
     ca,
     change_notices,
     changes,
@@ -69,8 +71,10 @@ from api.routes import (
     task_files,
     task_templates,
     tasks,
+    tokens,
     traffic_routes,
     usage,
+    users,
     volumes,
     workflow_replay,
 )
@@ -89,6 +93,7 @@ from api.routes.compat import host as compat_host
 from api.routes.compat import tasks as compat_tasks
 from api.runs.status import WorkflowRunMonitor
 from api.streaming.change_feed import ChangeFeed
+from iarnet.models.access import Principal
 
 DESCRIPTION = """
 IARNet deploys applications from Git repositories.
@@ -115,6 +120,8 @@ TAGS = [
     {"name": "secrets", "description": "Encrypted, write-only secrets"},
     {"name": "volumes", "description": "Volumes and the providers that hold them"},
     {"name": "communication", "description": "Gateway endpoints, routes and domains"},
+    {"name": "authentication", "description": "Signing in and out, and the caller's permissions"},
+    {"name": "users", "description": "Users, API tokens and the signing key"},
     {"name": "projects", "description": "Projects, roles, and the roles of users and groups"},
     {"name": "providers", "description": "Providers that run instances"},
     {"name": "allocations", "description": "Capacity that is held without an instance"},
@@ -169,6 +176,7 @@ ROUTERS = (
     *(usage.router, status.router),
     *(host.router, compat_host.router, node_log.router),
     peers.router,
+    *(auth.router, users.router, tokens.router),
     *(projects.router, roles.router),
     groups.router,
     *(pools.router, allocations.router),
@@ -196,8 +204,13 @@ def create_app(context: ApiContext, authenticate: Authenticator | None = None) -
 
     Args:
         context: Dependencies of the routes.
-        authenticate: Identifies the callers. By default, only the node's token is accepted.
+        authenticate: Identifies the callers. By default, it accepts the node's token and those of users.
     """
+
+    async def authenticate_user(token: str) -> Principal | None:
+        current: ApiContext = app.state.context
+        return await current.identity.verifier.authenticate(token)
+
     routes = _list_routes()
     app = FastAPI(
         openapi_url=None,
@@ -210,10 +223,11 @@ def create_app(context: ApiContext, authenticate: Authenticator | None = None) -
             Middleware(
                 AuthMiddleware,
                 token=context.token,
-                authenticate=authenticate or create_authenticator(context.token),
+                authenticate=authenticate or create_authenticator(context.token, authenticate_user),
                 public_paths=list_public_paths(routes),
                 allowed_hosts=context.allowed_hosts,
             ),
+            Middleware(StreamRevocationMiddleware),
             Middleware(BodyLimitMiddleware, path_limits=codec.BODY_LIMITS | task_files.BODY_LIMITS),
         ],
     )
@@ -238,7 +252,8 @@ def build_openapi() -> dict[str, Any]:
     parts["securitySchemes"] = {"token": {"type": "http", "scheme": "bearer"}}
     schema["security"] = [{"token": []}]
     for path in list_public_paths(routes):
-        schema["paths"][path]["get"]["security"] = []
+        for operation in schema["paths"].get(path, {}).values():
+            operation["security"] = []
     return tighten_openapi_schema(schema)
 
 

@@ -6,6 +6,7 @@ This module does not import FastAPI, because the process builds the context befo
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass, field
 from datetime import datetime
+from functools import cached_property
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -15,9 +16,11 @@ from api.rate_limits import RateLimiter
 from api.views.measurement_cache import MeasurementCache
 from iarnet.analysis_service.base import ManifestAnalyzer
 from iarnet.audit.log import AuditLog
+from iarnet.config.auth import AuthSettings
 from iarnet.control.adoption import AdoptionService
 from iarnet.gateway.base import Gateway
 from iarnet.groups.service import GroupService
+from iarnet.identity.services import IdentityServices
 from iarnet.models.analysis import Analysis
 from iarnet.models.provider import ProviderHealth, ProviderInspection, ProviderRegistration
 from iarnet.models.scheduler import PolicyName
@@ -108,8 +111,14 @@ class ApiContext:
     region: str = "default"
     datacenter: str = "dc1"
     configured_policy: PolicyName = "default"
+    auth: AuthSettings = field(default_factory=AuthSettings)
     host: HostMonitor = field(default_factory=HostMonitor)
     log: LogBuffer = field(default_factory=LogBuffer)
     rate_limiter: RateLimiter = field(default_factory=RateLimiter)
     port_checker: PublishedPortChecker = field(default_factory=PublishedPortChecker)
     volume_sizes: MeasurementCache[tuple[str, str, str], int | None] = field(default_factory=MeasurementCache)
+
+    @cached_property
+    def identity(self) -> IdentityServices:
+        """The services that verify tokens and sign users in."""
+        return IdentityServices(self.store, self.secrets, self.clock, self.auth)

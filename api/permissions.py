@@ -49,6 +49,8 @@ _PATH_PARAMETERS: dict[ResourceKind, str] = {
     "run": "workflow_id",
     "secret": "name",
     "task": "task_id",
+    "token": "token_id",
+    "user": "username",
 }
 # Claims and allocations are rows of the same queue.
 _TASK_PARAMETERS = ("task_id", "claim_id", "allocation_id")

@@ -31,6 +31,7 @@ IarnetError
 ├── AuthorityError 502
 │   └── AuthorityUnavailable 503, AuthorityRefused 422, RateLimited 429
 ├── DiscoveryFailed 502 (retryable)
+├── IdentityProviderError 502
 ├── Cancelled 409
 ├── StoreUnavailable 503 (retryable)
 └── PrerequisiteMissing 503
@@ -383,6 +384,12 @@ class DiscoveryFailed(IarnetError):
 
     status = 502
     retryable = True
+
+
+class IdentityProviderError(IarnetError):
+    """The OpenID Connect provider is unreachable, rejected the node's client or sent a malformed response."""
+
+    status = 502
 
 
 class Cancelled(IarnetError):

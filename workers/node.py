@@ -37,6 +37,7 @@ from activities.prepare.revisions import RevisionResolver
 from activities.reconcile import ReconcileActivities
 from activities.sources import SourceActivities
 from activities.watches import WatchActivities
+from api.access import create_authenticator
 from api.context import ApiContext
 from api.rate_limits import RateLimiter
 from iarnet.analysis.overrides import apply_overrides
@@ -49,6 +50,7 @@ from iarnet.errors import PrerequisiteMissing
 from iarnet.gateway.composite import CompositeGateway
 from iarnet.gateway.mesh import GatewayMesh
 from iarnet.gateway.refresh_loop import run_gateway_refresh_loop
+from iarnet.identity.verifier import CredentialVerifier
 from iarnet.metering.record_exchange import RecordExchange
 from iarnet.models.resources import ProviderLimits, Resources
 from iarnet.monitoring.host_monitor import HostMonitor
@@ -228,13 +230,16 @@ async def _start_grpc_services(
 ) -> "NetworkService | None":
     """Start the network of a whole node. A process that serves only the API gets only the analysis service."""
     projects = _create_project_resolver(settings, adapters)
+    verifier = CredentialVerifier(adapters.store, adapters.secrets, utc_now, settings.auth)
+    authenticate = create_authenticator(token, verifier.authenticate)
     if role == "api":
-        await stack.enter_async_context(run_grpc_server(settings, projects, token))
+        await stack.enter_async_context(run_grpc_server(settings, projects, authenticate))
         return None
     records = RecordExchange(adapters.store, adapters.peer_calls, settings.node_name, utc_now)
     records.register(adapters.peer_methods)
+    servers = GrpcServers(settings, projects, authenticate)
     # Imported late and in a thread, so that the workers resume their work first.
-    network = await asyncio.to_thread(_create_network, settings, adapters, GrpcServers(settings, projects, token))
+    network = await asyncio.to_thread(_create_network, settings, adapters, servers)
     service = await stack.enter_async_context(network)
     adapters.control.connect(service)
     adapters.mesh.node_id = service.membership.node_id
@@ -745,4 +750,5 @@ def _create_api_context(
         configured_policy=settings.scheduler.policy,
         host=HostMonitor(settings.resources, settings.data_dir),
         log=adapters.log,
+        auth=settings.auth,
     )

@@ -28,6 +28,8 @@ from iarnet.models.access import ANONYMOUS, Principal
 
 _DOCS_READER = Principal(name="docs-reader", actions=frozenset({"docs.read"}))
 DOCS_COOKIE = "iarnet_docs"
+# Load balancers address a node by any name, and the response reveals only its status.
+_HEALTH_PATH = "/api/health"
 DEFAULT_PORTS = {"http": "80", "https": "443"}
 SUBPROTOCOL = "iarnet.v1"
 _TOKEN_SUBPROTOCOL = "iarnet.token."
@@ -51,7 +53,7 @@ class AuthMiddleware:
         if scope["type"] not in ("http", "websocket"):
             return await self.app(scope, receive, send)
         request = HTTPConnection(scope)
-        outcome = ANONYMOUS if scope["path"] in self.public_paths else await self._check_request(request)
+        outcome = ANONYMOUS if scope["path"] == _HEALTH_PATH else await self._check_request(request)
         outcome = admit_request(request, outcome)
         if isinstance(outcome, Principal):
             scope["user"] = outcome
@@ -71,9 +73,14 @@ class AuthMiddleware:
         if origin is not None and not _is_same_origin(origin, request.headers.get("host", "")):
             hint = "Browsers may call the API only from the node's own origin."
             return Forbidden("Cross-origin requests are not allowed.", where="Origin", hint=hint)
-        principal = await self._identify_principal(request)
+        if request.scope["path"] in self.public_paths:
+            return ANONYMOUS
+        try:
+            principal = await self._identify_principal(request)
+        except IarnetError as error:
+            return error
         if principal is None:
-            hint = "Send `Authorization: Bearer TOKEN`. The token is in the file `token` in the data directory."
+            hint = "Send `Authorization: Bearer TOKEN`. Sign in, or use the file `token` in the data directory."
             return Unauthorized("Missing or invalid token.", where="Authorization", hint=hint)
         return principal
 

@@ -1,7 +1,9 @@
 """The gRPC server for callers without a member's certificate: authorization, health checking and reflection."""
 
+import inspect
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
 from contextlib import asynccontextmanager
+from typing import Any
 
 import grpc
 from grpc_health.v1 import health, health_pb2_grpc
@@ -10,8 +12,10 @@ from grpc_reflection.v1alpha import reflection
 
 from api.access import Authenticator, authorize, create_undeclared_error
 from api.errors import to_iarnet_error
+from api.revocation import RevocationWatch
 from api.rpc.peer import UNARY_METHODS
 from iarnet.errors import IarnetError, Unauthorized
+from iarnet.identity.verifier import UserPrincipal
 from iarnet.models.access import Action, Principal, Resource
 from iarnet.network.transport.channels import CONNECTION_OPTIONS, PEER_SERVICE, PEER_SERVICE_NAMES
 from iarnet.network.transport.listener import add_peer_methods
@@ -99,6 +103,8 @@ class _AuthInterceptor(grpc.aio.ServerInterceptor):  # type: ignore[misc]
                 _authorize_method(principal, method)
         except IarnetError as error:
             return _create_rejection(error)
+        if handler and handler.response_streaming and isinstance(principal, UserPrincipal):
+            return _end_on_revocation(handler, principal)
         return handler
 
     async def _identify_principal(self, metadata: Sequence[tuple[str, str | bytes]]) -> Principal:
@@ -114,6 +120,27 @@ def _authorize_method(principal: Principal, method: str) -> None:
     if method not in REQUIRED_PERMISSIONS:
         raise create_undeclared_error(method)
     authorize(principal, *REQUIRED_PERMISSIONS[method])
+
+
+def _end_on_revocation(handler: grpc.RpcMethodHandler, principal: UserPrincipal) -> grpc.RpcMethodHandler:
+    """Wrap the handler of a response stream, so that the call is aborted when its user loses access."""
+    respond = handler.stream_stream or handler.unary_stream
+
+    async def respond_while_valid(request: Any, context: grpc.aio.ServicerContext) -> None:
+        watch = RevocationWatch(principal)
+        try:
+            with watch.guard():
+                watch.start()
+                if inspect.isasyncgen(responses := respond(request, context)):
+                    async for response in responses:
+                        await context.write(response)
+                else:
+                    await responses
+        except IarnetError as error:
+            await abort_with_error(context, error)
+
+    create = grpc.stream_stream_rpc_method_handler if handler.stream_stream else grpc.unary_stream_rpc_method_handler
+    return create(respond_while_valid, handler.request_deserializer, handler.response_serializer)
 
 
 def _create_rejection(error: IarnetError) -> grpc.RpcMethodHandler:

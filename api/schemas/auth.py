@@ -19,9 +19,9 @@ from typing import Annotated, Literal
 from pydantic import Field
 
 from iarnet.models.access import Action
-from iarnet.models.base import Timestamp, Value
+from iarnet.models.base import STRICT_NUMBER, Timestamp, Value
+from iarnet.models.user import Password
 
-CONSOLE_CALLBACK_PATH = "/ui/sign-in/callback"
 _Credential = Annotated[str, Field(min_length=1, max_length=8192, repr=False)]
 
 
@@ -34,7 +34,7 @@ class OidcMethod(Value):
 class SignInMethods(Value):
     """How users sign in. `password` is false while there is no local user. A bearer token is always accepted."""
 
-    password: bool
+    password: bool = Field(examples=[True])
     oidc: OidcMethod | None
 
 
@@ -67,11 +67,11 @@ class RefreshTokenBody(Value):
 class OidcStartBody(Value):
     """Where the browser returns with the result, which is `code=CODE` or `error=MESSAGE`.
 
-    By default, it returns to `/ui/sign-in/callback`, with the result in the fragment. With `loopback_port`, it returns
-    to `http://127.0.0.1:PORT/callback`, with the result in the query (RFC 8252, section 7.3).
+    By default, it returns to `/ui/sign-in/callback`, with the result in the fragment. With `loopback_port`, it
+    returns to `http://127.0.0.1:PORT/callback`, with the result in the query (RFC 8252, section 7.3).
     """
 
-    loopback_port: int | None = Field(None, ge=1024, le=65535, strict=True, examples=[49152])
+    loopback_port: Annotated[int, Field(ge=1024, le=65535), STRICT_NUMBER] | None = Field(None, examples=[49152])
 
 
 class OidcStart(Value):
@@ -107,4 +107,4 @@ class PasswordChangeBody(Value):
     """The caller's current password, and one of at least 12 characters to replace it."""
 
     current_password: str = Field(min_length=1, max_length=1024, repr=False, examples=["correct-horse-battery"])
-    new_password: str = Field(min_length=12, max_length=1024, repr=False, examples=["staple-battery-horse"])
+    new_password: Password = Field(repr=False, examples=["staple-battery-horse"])

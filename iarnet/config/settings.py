@@ -17,6 +17,7 @@ from pydantic import BaseModel, Field, SecretStr, ValidationError
 from pydantic.fields import FieldInfo
 
 from iarnet.config.agent import NODE_NAME_PATTERN, AgentSettings
+from iarnet.config.auth import AuthSettings
 from iarnet.config.devices import DeviceList
 from iarnet.config.discovery import DiscoverySettings
 from iarnet.config.gossip import GossipSettings
@@ -117,6 +118,7 @@ class Settings(Value):
     logging: LoggingSettings = LoggingSettings()
     tls: TlsSettings = TlsSettings()
     rate_limits: RateLimitSettings = RateLimitSettings()
+    auth: AuthSettings = AuthSettings()
     grpc: GrpcSettings = GrpcSettings()
     discovery: DiscoverySettings = DiscoverySettings()
     network: NetworkSettings = NetworkSettings()

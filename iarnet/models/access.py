@@ -10,6 +10,8 @@ from iarnet.models.base import Value
 from iarnet.models.project import ProjectFilter, ProjectName
 
 Action = Literal[
+    "account.manage",
+    "account.read",
     "analysis.run",
     "app.add_capabilities",
     "app.adopt",
@@ -60,12 +62,15 @@ Action = Literal[
     "run.replay",
     "secret.list",
     "secret.write",
+    "signing_key.rotate",
     "task.manage",
     "task.read",
     "task.run",
     "task.run_process",
     "traffic.read",
     "traffic.write",
+    "user.manage",
+    "user.read",
     "volume.delete",
     "volume.read",
 ]
@@ -85,6 +90,10 @@ administrators.
 `node.read_files` allows a Git URL to name any repository on the node's machine, if `git.allow_file` is set.
 
 `node.read_logs` shows the node's own log, which mentions every application and task. It is meant for administrators.
+
+`account.read` and `account.manage` concern the caller's own password and API tokens. A user has them without a role.
+
+`user.manage` resets any password, so it includes every action that any user may perform.
 
 `payload.encode` authenticates any workflow input, so it includes every action that a workflow performs.
 """
@@ -112,6 +121,8 @@ class ActionRule(NamedTuple):
 
 
 ACTION_RULES: dict[Action, ActionRule] = {
+    "account.manage": ActionRule("node", "member"),
+    "account.read": ActionRule("node", "member"),
     "analysis.run": ActionRule("project", "deployer"),
     "app.add_capabilities": ActionRule("project", None),
     "app.adopt": ActionRule("node", "administrator"),
@@ -162,12 +173,15 @@ ACTION_RULES: dict[Action, ActionRule] = {
     "run.replay": ActionRule("project", "operator"),
     "secret.list": ActionRule("project", "deployer"),
     "secret.write": ActionRule("project", "deployer"),
+    "signing_key.rotate": ActionRule("node", "administrator"),
     "task.manage": ActionRule("project", "deployer"),
     "task.read": ActionRule("project", "viewer"),
     "task.run": ActionRule("project", "deployer"),
     "task.run_process": ActionRule("project", None),
     "traffic.read": ActionRule("project", "viewer"),
     "traffic.write": ActionRule("project", "operator"),
+    "user.manage": ActionRule("node", "administrator"),
+    "user.read": ActionRule("node", "administrator"),
     "volume.delete": ActionRule("project", "operator"),
     "volume.read": ActionRule("project", "viewer"),
 }
@@ -193,6 +207,8 @@ ResourceKind = Literal[
     "run",
     "secret",
     "task",
+    "token",
+    "user",
 ]
 
 

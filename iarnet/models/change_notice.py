@@ -2,7 +2,7 @@
 
 from typing import Literal, NamedTuple
 
-SubjectKind = Literal["app", "provider", "peer", "group", "pool", "project", "task", "task_template"]
+SubjectKind = Literal["app", "provider", "peer", "group", "pool", "project", "task", "task_template", "user"]
 
 
 class ChangeNotice(NamedTuple):

@@ -25,6 +25,8 @@ _OWN_LOGGERS = ("iarnet", "api", "activities", "workers", "workflows", "temporal
 _LIBRARIES = ("uvicorn", "uvicorn.error", "uvicorn.access", "temporalio", "asyncio")
 _VERBOSE_LIBRARIES = ("alembic", "httpx", "httpcore", "docker", "urllib3", "git", "sqlalchemy.engine", "aiosqlite")
 _QUERY_TOKEN = re.compile(r"([?&](?:access_)?token=)[^&\s\"']+", re.IGNORECASE)
+# The secret part of an API token, a refresh token or a JWT, after the part that identifies it.
+_USER_TOKEN = re.compile(r"(iarnet_(?:api|refresh)_[0-9a-f]{16}_|\beyJ[\w-]{8,256}\.[\w-]{2,4096}\.)[\w-]+")
 
 
 def configure_logging(
@@ -32,9 +34,9 @@ def configure_logging(
 ) -> None:
     """Send structlog and standard library logs to the configured output and to `buffer`. A later call replaces both.
 
-    `redact` is applied to every string. The API `token` and tokens in query strings are masked. The level `debug`
-    applies only to IARNet's loggers, because libraries log headers, payloads and SQL parameters at that level. Run
-    uvicorn with `log_config=None`, or it reinstalls its own handlers.
+    `redact` is applied to every string. The API `token`, users' tokens and tokens in query strings are masked. The
+    level `debug` applies only to IARNet's loggers, because libraries log headers, payloads and SQL parameters at
+    that level. Run uvicorn with `log_config=None`, or it reinstalls its own handlers.
     """
     handler = _create_handler(settings)
     sanitizer = _Sanitizer(redact, token)
@@ -198,7 +200,7 @@ class _Sanitizer:
     def _sanitize(self, value: Any) -> Any:
         if isinstance(value, str):
             text = value.replace(self._token, "***") if self._token else value
-            return _QUERY_TOKEN.sub(r"\1***", self._redact(text))
+            return _QUERY_TOKEN.sub(r"\1***", _USER_TOKEN.sub(r"\1***", self._redact(text)))
         if isinstance(value, dict):
             return {k: self._sanitize(v) for k, v in value.items()}
         if isinstance(value, (list, tuple)):

@@ -47,6 +47,7 @@ from iarnet.store.cost_repository import CostRepository
 from iarnet.store.group_repository import GroupRepository
 from iarnet.store.project_repository import ProjectRepository, RoleBindingRepository
 from iarnet.store.quota_repository import QuotaRepository
+from iarnet.store.user_repository import AccessChanges, CredentialRepository, UserRepository
 
 Clock = Callable[[], datetime]
 
@@ -1043,6 +1044,18 @@ class Store(Protocol):
     @property
     def domains(self) -> DomainRepository:
         """Domains, certificates and ACME challenges."""
+
+    @property
+    def users(self) -> UserRepository:
+        """Users."""
+
+    @property
+    def credentials(self) -> CredentialRepository:
+        """Sessions, API tokens and signing keys."""
+
+    @property
+    def access_changes(self) -> AccessChanges:
+        """The writes of this process that may change somebody's access."""
 
     @property
     def input_claims(self) -> InputClaimRepository:

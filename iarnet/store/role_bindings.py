@@ -12,7 +12,7 @@ from iarnet.models.project import ProjectFilter
 from iarnet.store.app_names import filter_by_project, require_project
 from iarnet.store.database import Database
 from iarnet.store.statements import delete_rows, upsert_row
-from iarnet.store.tables import role_bindings
+from iarnet.store.tables import role_bindings, users
 
 _ALL_PROJECTS = ""
 
@@ -25,6 +25,7 @@ _OF_USER_OR_GROUPS = select(role_bindings).where(or_(_IS_USER, _IS_GROUP))
 _ANY_ADMINISTRATOR = (
     select(_binding.subject)
     .where(_binding.subject_kind == "user", _binding.role == "administrator", _binding.project == _ALL_PROJECTS)
+    .where(_binding.subject.in_(select(users.c.name).where(~users.c.disabled)))
     .limit(1)
 )
 
@@ -83,7 +84,7 @@ def delete_user_bindings(connection: Connection, user: str) -> None:
 
 @contextmanager
 def keep_last_administrator(connection: Connection) -> Iterator[None]:
-    """Raise `Conflict` if the block leaves no user as an administrator of all projects, where there was one.
+    """Raise `Conflict` if the block leaves no enabled user as an administrator of all projects, where there was one.
 
     The transaction must be serializable, or two concurrent ones could each remove one of the last two. Groups do not
     count, because the identity provider decides who is in them.

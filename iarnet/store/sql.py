@@ -3,12 +3,14 @@
 from collections.abc import AsyncGenerator
 
 from iarnet.models.change_notice import ChangeBatch
+from iarnet.store.access_changes import AccessDatabase
 from iarnet.store.app_details import SqlAppDetailsRepository
 from iarnet.store.apps import SqlAppRepository
 from iarnet.store.audit import SqlAuditRepository
 from iarnet.store.base import Clock
 from iarnet.store.controls import SqlControlRepository
 from iarnet.store.costs import SqlCostRepository
+from iarnet.store.credentials import SqlCredentialRepository
 from iarnet.store.database import Database
 from iarnet.store.deployments import SqlDeploymentRepository
 from iarnet.store.domains import SqlDomainRepository
@@ -35,6 +37,7 @@ from iarnet.store.task_templates import SqlTaskTemplateRepository
 from iarnet.store.tasks import SqlTaskRepository
 from iarnet.store.traffic import SqlTrafficRepository
 from iarnet.store.usage import SqlUsageRepository
+from iarnet.store.users import SqlUserRepository
 from iarnet.store.volumes import SqlVolumeRepository
 
 
@@ -43,8 +46,11 @@ class SqlStore:
 
     def __init__(self, database: Database, clock: Clock) -> None:
         self._database = database
-        self.projects = SqlProjectRepository(database, clock)
-        self.role_bindings = SqlRoleBindingRepository(database)
+        self.access_changes = AccessDatabase(database)
+        self.users = SqlUserRepository(self.access_changes, clock)
+        self.credentials = SqlCredentialRepository(self.access_changes, clock)
+        self.projects = SqlProjectRepository(self.access_changes, clock)
+        self.role_bindings = SqlRoleBindingRepository(self.access_changes)
         self.apps = SqlAppRepository(database, clock)
         self.app_details = SqlAppDetailsRepository(database)
         self.audit = SqlAuditRepository(database)

@@ -45,6 +45,7 @@ from iarnet.models.task_files import FileSet
 from iarnet.models.task_template import TaskTemplate
 from iarnet.models.traffic import Endpoint, Route, Service
 from iarnet.models.usage import METRICS, UsageReport
+from iarnet.models.user import TokenScope
 from iarnet.models.workflow_io import ChangeRequest
 from iarnet.store.columns import JsonDocument, UtcDateTime
 
@@ -648,6 +649,40 @@ task_logs = Table(
     Column("task_id", Text, ForeignKey("tasks.id", ondelete="CASCADE"), primary_key=True),
     Column("end_offset", BigInteger, primary_key=True, autoincrement=False),
     Column("line", JsonDocument(TaskLogLine), nullable=False),
+)
+
+# A local user has no issuer and no subject.
+users = Table(
+    "users",
+    metadata,
+    Column("name", Text, primary_key=True),
+    Column("issuer", Text),
+    Column("subject", Text),
+    Column("password_hash", Text),
+    Column("groups", JsonDocument(tuple[str, ...]), nullable=False),
+    Column("disabled", Boolean, nullable=False),
+    Column("created_at", UtcDateTime, nullable=False),
+    Column("signed_in_at", UtcDateTime),
+    UniqueConstraint("issuer", "subject"),
+)
+
+# Sessions, which have a `family_hash`, and API tokens, which have a `scope`.
+credentials = Table(
+    "credentials",
+    metadata,
+    Column("id", Text, primary_key=True),
+    Column("user", Text, ForeignKey("users.name", ondelete="CASCADE"), nullable=False, index=True),
+    Column("kind", Text, nullable=False),
+    Column("secret_hash", Text, nullable=False),
+    Column("family_hash", Text),
+    Column("description", Text, nullable=False),
+    Column("scope", JsonDocument(TokenScope)),
+    Column("created_at", UtcDateTime, nullable=False),
+    Column("expires_at", UtcDateTime, nullable=False),
+)
+
+signing_keys = Table(
+    "signing_keys", metadata, Column("id", Text, primary_key=True), Column("retired_at", UtcDateTime)
 )
 
 file_sets = Table(

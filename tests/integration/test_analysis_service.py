@@ -21,6 +21,7 @@ from grpc_health.v1.health_pb2_grpc import HealthStub
 from grpc_reflection.v1alpha.proto_reflection_descriptor_database import ProtoReflectionDescriptorDatabase
 from structlog.testing import capture_logs
 
+from api.access import create_authenticator
 from iarnet.analysis.engine import analyze
 from iarnet.analysis.json_output import analysis_to_json
 from iarnet.analysis_service import proto_mapping, response_parser
@@ -59,7 +60,7 @@ async def projects(tmp_path: Path) -> AsyncIterator[ProjectPathResolver]:
 @asynccontextmanager
 async def running_server(settings: Settings, projects: ProjectPathResolver) -> AsyncIterator[str]:
     """Run the gRPC server and yield its address once it is listening."""
-    async with run_grpc_server(settings, projects, TOKEN):
+    async with run_grpc_server(settings, projects, create_authenticator(TOKEN)):
         yield await asyncio.to_thread(until, lambda: _read_address(settings), "the gRPC server listens")
 
 
@@ -197,7 +198,7 @@ async def test_grpc_client_connects_over_tls(tmp_path: Path, projects: ProjectPa
             assert not is_analysis_reusable(await replace(client, **misconfiguration).analyze("hello", tree, "", {}))
     (tmp_path / "key.pem").unlink()
     with pytest.raises(InvalidConfig, match="read the gRPC certificate"):
-        async with run_grpc_server(settings, projects, TOKEN):
+        async with run_grpc_server(settings, projects, create_authenticator(TOKEN)):
             pass
 
 
@@ -206,7 +207,7 @@ async def test_retries_port_until_it_is_free(
 ) -> None:
     with socket.create_server(("127.0.0.1", 0)) as taken, capture_logs() as logs:
         settings = Settings(data_dir=tmp_path, peer_listen_addr=f"127.0.0.1:{taken.getsockname()[1]}")
-        async with run_grpc_server(settings, projects, TOKEN):
+        async with run_grpc_server(settings, projects, create_authenticator(TOKEN)):
             await asyncio.to_thread(
                 until, lambda: any("peer_listen_addr" in str(each) for each in logs), "the bind error is logged"
             )
@@ -216,5 +217,7 @@ async def test_retries_port_until_it_is_free(
 
 
 async def test_disabled_server_does_not_listen(tmp_path: Path, projects: ProjectPathResolver) -> None:
-    async with run_grpc_server(Settings(data_dir=tmp_path, peer_listen_addr="none"), projects, TOKEN):
+    async with run_grpc_server(
+        Settings(data_dir=tmp_path, peer_listen_addr="none"), projects, create_authenticator(TOKEN)
+    ):
         assert _read_address(Settings(data_dir=tmp_path)) == ""

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 
 import structlog
 
-from api.access import create_authenticator
+from api.access import Authenticator
 from iarnet.analysis_service.project_paths import ProjectPathResolver
 from iarnet.config.sections import SocketAddress, TlsSettings
 from iarnet.config.settings import Settings
@@ -42,10 +42,10 @@ class GrpcServers:
         InvalidConfig: The TLS files cannot be read.
     """
 
-    def __init__(self, settings: Settings, projects: ProjectPathResolver, token: str) -> None:
+    def __init__(self, settings: Settings, projects: ProjectPathResolver, authenticate: Authenticator) -> None:
         self._settings = settings
         self._projects = projects
-        self._token = token
+        self._authenticate = authenticate
         is_used = settings.peer_address or settings.analysis_address
         self._key_pair = _read_key_pair(settings.grpc_tls) if is_used else None
 
@@ -104,17 +104,19 @@ class GrpcServers:
         from api.rpc.server import create_grpc_server
 
         analysis = AnalysisServicer(self._projects, run_builtin_analysis) if with_analysis else None
-        return lambda: create_grpc_server(create_authenticator(self._token), analysis, peer_methods)
+        return lambda: create_grpc_server(self._authenticate, analysis, peer_methods)
 
 
 @asynccontextmanager
-async def run_grpc_server(settings: Settings, projects: ProjectPathResolver, token: str) -> AsyncIterator[None]:
+async def run_grpc_server(
+    settings: Settings, projects: ProjectPathResolver, authenticate: Authenticator
+) -> AsyncIterator[None]:
     """Serve only `CodeAnalysisService`, in the background, for the duration of the block.
 
     Raises:
         InvalidConfig: The TLS files cannot be read.
     """
-    async with run_in_background(GrpcServers(settings, projects, token).serve_analysis(), "gRPC server"):
+    async with run_in_background(GrpcServers(settings, projects, authenticate).serve_analysis(), "gRPC server"):
         yield
 
 

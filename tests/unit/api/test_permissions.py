@@ -65,7 +65,8 @@ async def call(channel: grpc.aio.Channel, method: str, metadata: dict[str, str])
 
 def test_every_route_declares_a_permission(app: FastAPI) -> None:
     assert [route for route in (*ROUTES, *app.routes) if not is_public(route) and not list_requirements(route)] == []
-    assert list_public_paths(app.routes) == {"/api/health"}
+    sign_in = ("methods", "login", "refresh", "logout", "oidc/start", "oidc/callback", "oidc/token")
+    assert list_public_paths(app.routes) == {"/api/health", *(f"/api/auth/{name}" for name in sign_in)}
 
 
 async def test_every_route_denies_a_principal_without_its_permission(guest: httpx.AsyncClient) -> None:
@@ -79,7 +80,8 @@ async def test_every_route_denies_a_principal_without_its_permission(guest: http
 
 def test_read_permissions_guard_no_write() -> None:
     for route in (route for route in ROUTES if isinstance(route, APIRoute) and route.methods != {"GET"}):
-        assert any(not each.action.endswith((".read", ".list")) for each in list_requirements(route)), route.path
+        actions = [each.action for each in list_requirements(route)]
+        assert is_public(route) or any(not action.endswith((".read", ".list")) for action in actions), route.path
 
 
 async def test_every_websocket_denies_a_principal_without_its_permission(api_context: ApiContext) -> None:
