@@ -3,8 +3,8 @@
 Every route lists `require(action, resource)` or `PUBLIC` in its `dependencies`. A route with neither is denied.
 
 A project-scoped action is checked in the project of the resource that the path names. A route whose path names none
-takes `ProjectDep` to act in one project, or `VisibleProjectsDep` to filter a list. Without either, it needs the
-action in all projects.
+takes `ProjectDep` to act in one project, `VisibleProjectsDep` to filter a list, or `AccessDep` to check a resource in
+its body. Without any of them, it needs the action in all projects.
 """
 
 from collections.abc import Iterable
@@ -25,6 +25,7 @@ from iarnet.models.access import OWNED_KINDS, PROJECT_ACTIONS, Action, Principal
 from iarnet.models.project import (
     DEFAULT_PROJECT,
     PROJECT_NAME_PATTERN,
+    AppFilter,
     ProjectFilter,
     is_visible,
     project_not_found_error,
@@ -104,10 +105,10 @@ async def get_project(connection: HTTPConnection, principal: PrincipalDep, selec
 async def get_accessible_projects(connection: HTTPConnection, principal: PrincipalDep) -> ProjectFilter:
     """Return the projects in which the caller has all of the route's actions, whichever one is selected.
 
-    On a route without a project-scoped action, these are the projects that the caller may read.
+    On a route without a project-scoped action, these are the projects whose applications the caller may read.
     """
     actions = [each.action for each in _list_project_requirements(connection)]
-    return principal.list_projects(*actions or ["project.read"])
+    return principal.list_projects(*actions or ["app.read"])
 
 
 AccessibleProjectsDep = Annotated[ProjectFilter, Depends(get_accessible_projects)]
@@ -128,6 +129,42 @@ async def get_visible_projects(
 
 ProjectDep = Annotated[str, Depends(get_project)]
 VisibleProjectsDep = Annotated[ProjectFilter, Depends(get_visible_projects)]
+
+
+async def get_visible_apps(connection: HTTPConnection, projects: VisibleProjectsDep) -> AppFilter:
+    """Return the names of the applications that a list includes, or None for all."""
+    return None if projects is None else frozenset(await _get_store(connection).projects.map_app_names(projects))
+
+
+VisibleAppsDep = Annotated[AppFilter, Depends(get_visible_apps)]
+
+
+@dataclass(frozen=True)
+class Access:
+    """Further checks of a request, for what its query or body names."""
+
+    connection: HTTPConnection
+
+    async def authorize(self, kind: ResourceKind, name: str) -> None:
+        """Authorize all of the route's project-scoped actions on a resource. Raises as `authorize_resource`."""
+        for each in _list_project_requirements(self.connection):
+            await authorize_resource(self.connection, each.action, Resource(kind=kind, name=name))
+
+
+async def get_access(connection: HTTPConnection) -> Access:
+    """Return the checks for a route whose target is not in its path. The route must call `Access.authorize`."""
+    return Access(connection)
+
+
+AccessDep = Annotated[Access, Depends(get_access)]
+
+
+async def get_may_configure(connection: HTTPConnection, principal: PrincipalDep) -> bool:
+    """Return whether the caller may see the overrides of the application that the path leads to."""
+    return principal.is_allowed("app.configure", _find_owner(connection))
+
+
+MayConfigureDep = Annotated[bool, Depends(get_may_configure)]
 
 
 @dataclass(frozen=True)
@@ -248,7 +285,7 @@ def _find_owner(connection: HTTPConnection) -> str | None:
 
 
 def _narrows_by_project(dependant: Dependant) -> bool:
-    is_narrowing = dependant.call in (get_project, get_accessible_projects)
+    is_narrowing = dependant.call in (get_project, get_accessible_projects, get_access)
     return is_narrowing or any(map(_narrows_by_project, dependant.dependencies))
 
 

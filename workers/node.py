@@ -586,7 +586,7 @@ def _create_activities(
     docker = settings.docker
     allowed_ports = docker.port_range if docker.publish_ports else None
     policy = PublishPolicy(docker.publish_address, allowed_ports, docker.network_pool)
-    ports = HostPortAllocator(store.ledger, docker.port_range, policy)
+    ports = HostPortAllocator(store.ledger, docker.port_range, policy, store.projects)
     https_port = settings.gateway.https_port
     contexts = PlacementContexts(store, node, settings.placement_context)
     planning_activities = PlanningActivities(

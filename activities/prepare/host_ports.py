@@ -7,19 +7,28 @@ from iarnet.errors import PortTaken
 from iarnet.models.component import Component
 from iarnet.models.lease import HostPort
 from iarnet.models.plan import WARNING_PREFIX
+from iarnet.models.project import FOREIGN_APP
 from iarnet.planning.desired_state import published_ports
 from iarnet.planning.publish_policy import PublishPolicy
 from iarnet.providers.base import Provider
 from iarnet.providers.capabilities import require_host_ports
 from iarnet.runtime import fault_injection
 from iarnet.store.base import ResourceLedger
+from iarnet.store.project_repository import ProjectRepository
 
 
 class HostPortAllocator:
     """Allocates host ports for published ports. `pool` is the range used when no specific port is requested."""
 
-    def __init__(self, ledger: ResourceLedger, pool: range, policy: PublishPolicy | None = None) -> None:
+    def __init__(
+        self,
+        ledger: ResourceLedger,
+        pool: range,
+        policy: PublishPolicy | None = None,
+        projects: ProjectRepository | None = None,
+    ) -> None:
         self._ledger = ledger
+        self._projects = projects
         self._pool = pool
         self.policy = policy or PublishPolicy()
 
@@ -125,9 +134,8 @@ class HostPortAllocator:
             limits = provider.info.capabilities.host_port_range
             if limits and not limits[0] <= wanted <= limits[1]:
                 raise _port_range_error(app, key, wanted, provider.info.id, limits)
-            raise _port_taken_error(
-                app, key, wanted, (await self._ledger.list_ports(provider.info.id)).get((wanted, transport))
-            )
+            holder = (await self._ledger.list_ports(provider.info.id)).get((wanted, transport))
+            raise _port_taken_error(app, key, wanted, await self._describe_holder(app, holder))
         current = next((port for (port, _), holder in claims.items() if holder == (app, key)), None)
         pool, policy = self._select_range(provider)
         for port in filter(policy.allows, _candidates(wanted, current, pool)):
@@ -138,6 +146,14 @@ class HostPortAllocator:
             where=key,
             hint="Widen docker.publish_ports, or stop another application.",
         )
+
+    async def _describe_holder(self, app: str, holder: tuple[str, str] | None) -> str:
+        if holder is None:
+            return "another process on the host"
+        owners = await self._projects.find_projects("app", {app, holder[0]}) if self._projects else {}
+        if owners.get(app) != owners.get(holder[0]):
+            return FOREIGN_APP
+        return f"{holder[1].split('/')[0]} of application {holder[0]}"
 
 
 def _is_same_component(holder: tuple[str, str], app: str, key: str) -> bool:
@@ -181,11 +197,10 @@ def _candidates(wanted: int | None, current: int | None, pool: Iterable[int]) ->
     yield from pool
 
 
-def _port_taken_error(app: str, key: str, port: int, holder: tuple[str, str] | None) -> PortTaken:
+def _port_taken_error(app: str, key: str, port: int, holder: str) -> PortTaken:
     component = key.split("/")[0]
-    holder_name = f"{holder[1].split('/')[0]} of application {holder[0]}" if holder else "another process on the host"
     return PortTaken(
-        f"Port {port}, requested by {component}, is in use by {holder_name}.",
+        f"Port {port}, requested by {component}, is in use by {holder}.",
         where=key,
         component=component,
         hint=f"Free the port, or choose another: `iarnet retry {app} --set {component}.publish=auto`.",

@@ -7,13 +7,14 @@ from fastapi.responses import JSONResponse
 
 from api.deps import ContextDep, StarterDep
 from api.errors import error_responses
-from api.permissions import require
+from api.permissions import MayConfigureDep, require
 from api.runs.starter import RunAccepted
 from api.schemas.analysis import AnalysisDocument
 from api.schemas.requests import ImportBody, VariablesBody, build_git_source
 from api.secret_scope import SecretScopeDep
 from api.variables import convert_variables
 from api.views.apps import find_latest_analysis
+from api.views.configuration_masks import mask_analysis
 from iarnet.analysis.json_output import analysis_to_json
 from iarnet.errors import Conflict, NotFound, PrerequisiteMissing
 from iarnet.models.analysis import Analysis
@@ -84,13 +85,18 @@ async def analyze_app(
     dependencies=[require("app.read", "app")],
 )
 async def get_analysis(
-    app: AppName, context: ContextDep, variables_digest: Annotated[str, Query(pattern=r"^([0-9a-f]{16})?$")] = ""
+    app: AppName,
+    context: ContextDep,
+    may_configure: MayConfigureDep,
+    variables_digest: Annotated[str, Query(pattern=r"^([0-9a-f]{16})?$")] = "",
 ) -> JSONResponse:
     """Return the detected components and edges, with the evidence for each fact.
 
     `variables_digest`, from the result of an analysis run, selects the variables of that run over the stored ones.
+    Variables, commands, files and the evidence are left out without `app.configure`.
     """
-    return JSONResponse(analysis_to_json(await load_latest_analysis(context.store, app, variables_digest)))
+    analysis = await load_latest_analysis(context.store, app, variables_digest)
+    return JSONResponse(analysis_to_json(analysis if may_configure else mask_analysis(analysis)))
 
 
 async def load_latest_analysis(store: Store, app: str, variables_digest: str = "") -> Analysis:

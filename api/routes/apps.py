@@ -2,13 +2,12 @@
 
 from typing import Annotated
 
-from fastapi import APIRouter, Query, Response
+from fastapi import APIRouter, Query, Request, Response
 from pydantic import ConfigDict
 
-from api.access import authorize
 from api.deps import ContextDep, StarterDep
 from api.errors import error_responses
-from api.permissions import PrincipalDep, require
+from api.permissions import VisibleProjectsDep, authorize_resource, require
 from api.runs.starter import RUN_EXAMPLE, RunAccepted, WorkflowStarter
 from api.schemas.requests import MAX_ID, AppPatch, CreateAppBody, PlainText, derive_name
 from api.secret_scope import SecretScopeDep
@@ -23,7 +22,7 @@ from iarnet.errors import (
     NotFound,
     PrerequisiteMissing,
 )
-from iarnet.models.access import Resource
+from iarnet.models.access import Principal, Resource
 from iarnet.models.app import App, AppStatus
 from iarnet.models.base import AppName, Value
 from iarnet.models.source import GitSource
@@ -57,6 +56,7 @@ class ComponentList(Value):
 )
 async def list_apps(
     context: ContextDep,
+    projects: VisibleProjectsDep,
     *,
     search: Annotated[PlainText, Query(description="Words in the name, title, description, URL or ref.")] = "",
     status: Annotated[list[AppStatus], Query(description="Repeat it to match any of several.")] = [],  # noqa: B006
@@ -66,7 +66,9 @@ async def list_apps(
 ) -> AppList:
     """Return the matching applications with their recent traffic, and the number in each status."""
     traffic = await fetch_component_traffic(context.gateway)
-    page = await load_app_list(context.store, search=search, statuses=status, order=order, offset=offset, limit=limit)
+    page = await load_app_list(
+        context.store, projects, search=search, statuses=status, order=order, offset=offset, limit=limit
+    )
     return page.model_copy(update={"apps": [add_traffic_stats(view, traffic) for view in page.apps]})
 
 
@@ -81,10 +83,18 @@ async def list_apps(
 async def create_app(
     body: CreateAppBody, context: ContextDep, scope: SecretScopeDep, starter: StarterDep, response: Response
 ) -> AppAccepted:
-    """Create an application from a Git repository and start its import."""
+    """Create an application from a Git repository in the selected project, and start its import."""
     git = await resolve_git_source(scope, body.url, body.ref, body.credential, body.subdir)
+    name = body.name or derive_name("", body.url)
     app, run = await create_and_import_app(
-        context.store, starter, body.name or derive_name("", body.url), git, body.title, description=body.description
+        context.store,
+        starter,
+        name,
+        git,
+        body.title,
+        principal=scope.principal,
+        project=scope.project,
+        description=body.description,
     )
     response.headers["Location"] = run.follow
     return AppAccepted(app=app.name, **run.model_dump())
@@ -127,13 +137,13 @@ async def delete_app(
     app: AppName,
     context: ContextDep,
     starter: StarterDep,
-    principal: PrincipalDep,
+    request: Request,
     response: Response,
     keep_data: bool = True,
 ) -> RunAccepted:
     """Start deleting an application. With `keep_data=false`, delete its volumes too."""
     if not keep_data:
-        authorize(principal, "volume.delete", Resource(kind="app", name=app))
+        await authorize_resource(request, "volume.delete", Resource(kind="app", name=app))
     run = await start_app_deletion(context.store, starter, app, keep_data)
     response.headers["Location"] = run.follow
     return run
@@ -152,13 +162,22 @@ async def list_components(app: AppName, context: ContextDep) -> ComponentList:
 
 
 async def create_and_import_app(
-    store: Store, starter: WorkflowStarter, name: str, git: GitSource, title: str, *, description: str = ""
+    store: Store,
+    starter: WorkflowStarter,
+    name: str,
+    git: GitSource,
+    title: str,
+    *,
+    principal: Principal,
+    project: str,
+    description: str = "",
 ) -> tuple[App, RunAccepted]:
     """Store an application, then start its import.
 
     If the node crashes in between, the startup sweep starts the missing run.
     """
-    app = await store.apps.create(name, git, title, description)
+    take_from = principal.list_projects("app.delete")
+    app = await store.apps.create(name, git, title, description, project=project, take_from=take_from)
     fault_injection.crash_if_fault_armed("app.created")
     return app, await starter.import_app(ImportRequest(app=app.name, git=git), git.ref)
 

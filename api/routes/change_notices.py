@@ -7,9 +7,10 @@ from typing import Annotated
 from fastapi import APIRouter, Query, WebSocket, WebSocketDisconnect, status
 
 from api.deps import ContextDep
-from api.permissions import require
+from api.permissions import PrincipalDep, VisibleProjectsDep, require
 from api.schemas.requests import MAX_ID
 from api.streaming.change_feed import ChangeFeed, Subscription
+from api.streaming.notice_filter import NoticeFilter
 from iarnet.errors import StoreUnavailable
 from iarnet.models.base import AppName
 from iarnet.store.base import EventRepository
@@ -20,13 +21,13 @@ _MIN_MESSAGE_INTERVAL_S = 0.1
 """A client reads the state again for each message, so changes in quick succession are sent together."""
 
 
-@router.websocket(
-    "/changes",
-    dependencies=[require("app.read", "app"), require("provider.read", "provider"), require("peer.read", "peer")],
-)
+@router.websocket("/changes", dependencies=[require("app.read", "app")])
 async def follow_changes(
     socket: WebSocket,
     context: ContextDep,
+    principal: PrincipalDep,
+    projects: VisibleProjectsDep,
+    *,
     app: AppName | None = None,
     events: bool = False,
     after: Annotated[int | None, Query(ge=0, le=MAX_ID)] = None,
@@ -36,9 +37,12 @@ async def follow_changes(
         after = await context.store.events.get_last_id()
     await socket.accept()
     feed: ChangeFeed = socket.app.state.change_feed
+    notices = NoticeFilter(context.store.projects, principal, projects)
     with feed.subscribe(app) as subscription:
         tasks = (
-            asyncio.create_task(_send_changes(socket, subscription, context.store.events, app=app, after=after)),
+            asyncio.create_task(
+                _send_changes(socket, subscription, notices, context.store.events, app=app, after=after)
+            ),
             asyncio.create_task(_wait_for_disconnect(socket)),
         )
         try:
@@ -55,16 +59,25 @@ async def follow_changes(
 
 
 async def _send_changes(
-    socket: WebSocket, subscription: Subscription, events: EventRepository, *, app: str | None, after: int | None
+    socket: WebSocket,
+    subscription: Subscription,
+    notices: NoticeFilter,
+    events: EventRepository,
+    *,
+    app: str | None,
+    after: int | None,
 ) -> None:
     """Send until cancelled. A send waits for a slow client, while the subscription merges what follows."""
     while True:
-        batch = await subscription.take()
+        batch = await notices.apply(await subscription.take())
+        if batch == frozenset():
+            continue
         await socket.send_json(
             {"reset": True} if batch is None else {"changes": [n._asdict() for n in sorted(batch)]}
         )
-        while after is not None and (found := await events.list(app, after=after)):
-            await socket.send_json({"events": [event.model_dump(mode="json") for event in found]})
+        while after is not None and (found := await events.list(app, after=after, projects=notices.projects)):
+            readable = (event for event in found if event.app or notices.principal.is_allowed("peer.read"))
+            await socket.send_json({"events": [event.model_dump(mode="json") for event in readable]})
             after = found[-1].id
         await asyncio.sleep(_MIN_MESSAGE_INTERVAL_S)
 

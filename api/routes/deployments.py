@@ -8,8 +8,9 @@ from pydantic import Field
 
 from api.deps import ContextDep, RunsDep
 from api.errors import error_responses
-from api.permissions import require
+from api.permissions import MayConfigureDep, VisibleProjectsDep, require
 from api.schemas.requests import MAX_ID, PlainText
+from api.views.configuration_masks import mask_change, mask_plan, mask_revision
 from iarnet.errors import NotFound
 from iarnet.models.app import Revision
 from iarnet.models.base import AppName, ComponentName, Value
@@ -91,11 +92,12 @@ async def list_deployments(
 async def list_recent_deployments(
     context: ContextDep,
     runs: RunsDep,
+    projects: VisibleProjectsDep,
     status: Annotated[tuple[DeploymentStatus, ...], Query(description="Repeat it to match any of several.")] = (),
     limit: int = Query(50, ge=1, le=1000),
 ) -> DeploymentList:
     """Return the deployments of all existing applications, most recently started first."""
-    found = await context.store.deployments.list_recent(statuses=status, limit=limit)
+    found = await context.store.deployments.list_recent(statuses=status, limit=limit, projects=projects)
     return DeploymentList(deployments=await asyncio.gather(*map(runs.with_live_progress, found)))
 
 
@@ -116,14 +118,14 @@ async def get_deployment(deployment_id: PlainText, context: ContextDep, runs: Ru
     summary="Get a deployment's plan",
     dependencies=[require("app.read", "deployment")],
 )
-async def get_deployment_plan(deployment_id: PlainText, context: ContextDep) -> Plan:
-    """Return the plan that a deployment executed."""
+async def get_deployment_plan(deployment_id: PlainText, context: ContextDep, may_configure: MayConfigureDep) -> Plan:
+    """Return the plan that a deployment executed. Its specs are left out without `app.configure`."""
     await context.store.deployments.get(deployment_id)
     plan = await context.store.deployments.get_plan(deployment_id)
     if plan is None:
         hint = "A deployment that fails before planning has no plan."
         raise NotFound(f"Deployment {deployment_id!r} has no plan.", where=deployment_id, hint=hint)
-    return plan
+    return plan if may_configure else mask_plan(plan)
 
 
 @router.get(
@@ -164,17 +166,19 @@ async def list_instances(app: AppName, context: ContextDep) -> InstanceList:
     summary="List revisions",
     dependencies=[require("app.read", "app")],
 )
-async def list_revisions(app: AppName, context: ContextDep) -> RevisionList:
-    """Return an application's revisions, newest first."""
+async def list_revisions(app: AppName, context: ContextDep, may_configure: MayConfigureDep) -> RevisionList:
+    """Return an application's revisions, newest first.
+
+    Overrides, variables, commands and files are left out without `app.configure`.
+    """
     state = await context.store.apps.get(app)
     running = state.revision if state.status != "stopped" else 0
     deployed = await context.store.deployments.get_deployed_revisions(app)
     found = await context.store.revisions.list(app)
-    return RevisionList(
-        revisions=[
-            RevisionView(**dict(r), runs=r.number == running, has_run=r.number in {running, *deployed}) for r in found
-        ]
-    )
+    views = [
+        RevisionView(**dict(r), runs=r.number == running, has_run=r.number in {running, *deployed}) for r in found
+    ]
+    return RevisionList(revisions=views if may_configure else [*map(mask_revision, views)])
 
 
 @router.get(
@@ -188,11 +192,13 @@ async def list_revision_changes(
     number: Annotated[int, Path(ge=1, le=MAX_ID)],
     since: Annotated[int, Query(ge=1, le=MAX_ID, description="The revision to compare with.")],
     context: ContextDep,
+    may_configure: MayConfigureDep,
 ) -> RevisionDiff:
     """Return the changes from revision `since` to this one. A secret is reported as changed, without its value."""
     await context.store.apps.get(app)
     before, after = [await _load_revision(context.store, app, each) for each in (since, number)]
-    return RevisionDiff(changes=diff_revisions(before, after))
+    changes = diff_revisions(before, after)
+    return RevisionDiff(changes=changes if may_configure else [*map(mask_change, changes)])
 
 
 async def _load_revision(store: Store, app: str, number: int) -> Revision:

@@ -4,7 +4,7 @@ from fastapi import APIRouter
 
 from api.deps import ContextDep
 from api.errors import error_responses
-from api.permissions import require
+from api.permissions import AccessibleProjectsDep, require
 from api.schemas.devices import DeviceList
 from api.views.devices import load_devices
 
@@ -18,9 +18,9 @@ router = APIRouter(prefix="/api/v1/gpus", tags=["devices"])
     responses=error_responses(),
     dependencies=[require("provider.read", "provider")],
 )
-async def list_gpus(context: ContextDep) -> DeviceList:
+async def list_gpus(context: ContextDep, projects: AccessibleProjectsDep) -> DeviceList:
     """Return the devices of this node and its peers, with their health, their free share and what holds them.
 
-    Changes are announced as changes of their providers.
+    Holders in other projects are left out. Changes are announced as changes of their providers.
     """
-    return await load_devices(context)
+    return await load_devices(context, projects)

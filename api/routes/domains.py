@@ -1,5 +1,6 @@
 """Routes that manage applications' domains and their certificates."""
 
+from collections.abc import Iterable
 from functools import partial
 from typing import Annotated
 
@@ -9,12 +10,12 @@ from activities.certificates import ensure_certificate_watch
 from api.context import ApiContext
 from api.deps import ContextDep, WriteLockDep
 from api.errors import error_responses
-from api.permissions import require
+from api.permissions import AccessDep, require
 from api.routes.gateway_updates import (
     GATEWAY_WRITE_ERRORS,
     AppFilterQuery,
+    ListedAppsDep,
     apply_to_gateway,
-    check_app_exists,
     require_gateway,
 )
 from api.schemas.requests import CreateDomainBody, DomainBody, NormalizedDomainName
@@ -23,6 +24,7 @@ from api.views.domains import DomainView, DomainViewBuilder, check_certificate_o
 from iarnet.errors import AlreadyExists, GatewayError, InvalidCertificate, InvalidComponent, InvalidInput
 from iarnet.models.base import Value
 from iarnet.models.domains import Certificate, Domain
+from iarnet.models.project import FOREIGN_APP, is_visible
 from iarnet.models.traffic import is_served_natively
 
 router = APIRouter(prefix="/api/v1/communication", tags=["communication"])
@@ -43,13 +45,13 @@ class DomainList(Value):
     responses=error_responses(*GATEWAY_WRITE_ERRORS),
     dependencies=[require("traffic.read", "domain")],
 )
-async def list_domains(context: ContextDep, app: AppFilterQuery = None) -> DomainList:
+async def list_domains(context: ContextDep, apps: ListedAppsDep, app: AppFilterQuery = None) -> DomainList:
     """Return the domains with their state and certificate details."""
-    await check_app_exists(context.store, app)
     domains = context.store.domains
     certificates = {c.host: c for c in await domains.list_certificates()}
     builder = await _create_view_builder(context)
-    return DomainList(domains=[builder.build(d, certificates.get(d.host)) for d in await domains.list(app)])
+    listed = (each for each in await domains.list(app) if is_visible(each.app, apps))
+    return DomainList(domains=[builder.build(each, certificates.get(each.host)) for each in listed])
 
 
 @router.post(
@@ -60,13 +62,17 @@ async def list_domains(context: ContextDep, app: AppFilterQuery = None) -> Domai
     responses=error_responses(*GATEWAY_WRITE_ERRORS, AlreadyExists, InvalidComponent, InvalidCertificate),
     dependencies=[require("traffic.write", "domain")],
 )
-async def add_domain(body: CreateDomainBody, context: ContextDep, write_lock: WriteLockDep) -> DomainView:
+async def add_domain(
+    body: CreateDomainBody, context: ContextDep, access: AccessDep, write_lock: WriteLockDep
+) -> DomainView:
     """Serve a component under a domain.
 
     Unless a certificate is uploaded, one is issued asynchronously; `state` reports the progress.
     """
+    await access.authorize("app", body.app)
     require_gateway(context)
     taken = {d.host: d for d in await context.store.domains.list()}
+    await _check_not_foreign(context, body, taken.values())
     if body.host in taken:
         hint = f"Remove it first with `iarnet domains rm {body.host}`."
         target = f"{taken[body.host].app}/{taken[body.host].component}"
@@ -110,6 +116,15 @@ async def remove_domain(host: DomainPathParam, context: ContextDep, write_lock: 
     undo = partial(_store_domain, context, domain, certificate, None)
     await apply_to_gateway(context, domain.app, partial(domains.delete, host), undo)
     await _signal_certificate_watch(context, domain)
+
+
+async def _check_not_foreign(context: ApiContext, body: CreateDomainBody, taken: Iterable[Domain]) -> None:
+    """Refuse a host that another project serves, also through a wildcard, because it would take that traffic."""
+    serving = {d.app for d in taken if d.host == body.host or (d.host[0] == "*" and body.host.endswith(d.host[1:]))}
+    owners = await context.store.projects.find_projects("app", {body.app, *serving})
+    if body.app in owners and len(set(owners.values())) > 1:
+        message = f"Domain {body.host} already routes to {FOREIGN_APP}."
+        raise AlreadyExists(message, where=body.host, hint="Choose another domain.")
 
 
 async def _save_domain(

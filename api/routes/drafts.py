@@ -2,14 +2,14 @@
 
 import asyncio
 
-from fastapi import APIRouter
+from fastapi import APIRouter, Depends
 from pydantic import Field
 
 from activities.errors import to_deployment_failure
 from api.context import ApiContext
 from api.deps import ContextDep, RunsDep, StarterDep
 from api.errors import error_responses
-from api.permissions import require
+from api.permissions import get_accessible_projects, require
 from api.runs.starter import WorkflowStarter
 from api.runs.status import WorkflowRunMonitor
 from api.schemas.requests import OverrideMap
@@ -112,7 +112,8 @@ class ServiceCatalog(Value):
     operation_id="listCatalogServices",
     summary="List backing services",
     responses=error_responses(),
-    dependencies=[require("analysis.run", "node")],
+    # The catalog is the same in every project, so the action in any of them is enough.
+    dependencies=[require("analysis.run", "node"), Depends(get_accessible_projects)],
 )
 async def list_catalog_services() -> ServiceCatalog:
     """Return the databases, caches and message brokers that can be added to an application."""

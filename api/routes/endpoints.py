@@ -9,12 +9,12 @@ from fastapi import APIRouter, Query
 
 from api.deps import ContextDep, WriteLockDep
 from api.errors import error_responses
-from api.permissions import require
+from api.permissions import AccessDep, require
 from api.routes.gateway_updates import (
     GATEWAY_WRITE_ERRORS,
     AppFilterQuery,
+    ListedAppsDep,
     apply_to_gateway,
-    check_app_exists,
     require_gateway,
 )
 from api.schemas.requests import CreateEndpointBody, EndpointBody, PlainText
@@ -29,6 +29,7 @@ from iarnet.errors import (
 )
 from iarnet.gateway.base import Gateway
 from iarnet.models.base import Value
+from iarnet.models.project import is_visible
 from iarnet.models.traffic import Endpoint, EndpointLoad
 from iarnet.store.base import Store, TrafficRepository
 
@@ -49,15 +50,15 @@ class EndpointList(Value):
     responses=error_responses(NotFound),
     dependencies=[require("traffic.read", "endpoint")],
 )
-async def list_endpoints(context: ContextDep, app: AppFilterQuery = None) -> EndpointList:
+async def list_endpoints(context: ContextDep, apps: ListedAppsDep, app: AppFilterQuery = None) -> EndpointList:
     """Return the gateway's endpoints with their health and load."""
-    await check_app_exists(context.store, app)
     traffic = context.store.traffic
     loads, problem = await _fetch_loads(context.gateway)
-    services = await traffic.list_services(app)
+    services = [each for each in await traffic.list_services(app) if is_visible(each.app, apps)]
     if clusters := sorted({service.provider_id for service in services if service.is_native}):
         problem = problem or f"The Kubernetes Services on {', '.join(clusters)} do not report load or health."
-    found = build_endpoint_views(await traffic.list_endpoints(app), services, loads)
+    endpoints = [each for each in await traffic.list_endpoints(app) if is_visible(each.app, apps)]
+    found = build_endpoint_views(endpoints, services, loads)
     return EndpointList(endpoints=found, problem=problem)
 
 
@@ -69,18 +70,22 @@ async def list_endpoints(context: ContextDep, app: AppFilterQuery = None) -> End
     responses=error_responses(*GATEWAY_WRITE_ERRORS, AlreadyExists, InvalidComponent),
     dependencies=[require("traffic.write", "endpoint")],
 )
-async def add_endpoint(body: CreateEndpointBody, context: ContextDep, write_lock: WriteLockDep) -> EndpointView:
+async def add_endpoint(
+    body: CreateEndpointBody, context: ContextDep, access: AccessDep, write_lock: WriteLockDep
+) -> EndpointView:
     """Add an external server to a component's load balancing.
 
     The server must listen on the component's ports. It receives traffic until it is removed or the component is
     stopped.
     """
+    await access.authorize("app", body.app)
     traffic = context.store.traffic
     require_component(await load_components(context.store, body.app), body.component, "component")
     services = await traffic.list_services()
-    check_external_address(body.address, services)
+    check_external_address(body.address, services, body.app)
     endpoints = await _build_external_endpoints(context.store, body)
-    if endpoints[0].instance in {e.instance for e in await traffic.list_endpoints(body.app)}:
+    # The application `a` with the component `b-c` gives the same name as `a-b` with `c`.
+    if endpoints[0].instance in {e.instance for e in await traffic.list_endpoints()}:
         hint = f"To change its weight, use PUT /api/v1/communication/endpoints/{endpoints[0].instance}."
         raise AlreadyExists(f"Endpoint {body.address} already exists.", where=endpoints[0].instance, hint=hint)
     undo = partial(traffic.delete_endpoint, endpoints[0].instance)

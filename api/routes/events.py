@@ -10,12 +10,13 @@ from fastapi.sse import ServerSentEvent
 
 from api.deps import ContextDep
 from api.errors import error_responses
-from api.permissions import require
+from api.permissions import AccessibleProjectsDep, require
 from api.schemas.requests import MAX_ID, PlainText
 from api.streaming.sse import sse_openapi_responses, sse_response
 from iarnet.errors import NotFound
 from iarnet.models.app import AppEvent
 from iarnet.models.base import AppName, ComponentName, Value
+from iarnet.models.project import ProjectFilter
 
 router = APIRouter(prefix="/api/v1", tags=["events"])
 
@@ -47,6 +48,8 @@ class EventPage(Value):
 async def list_events(
     app: AppName,
     context: ContextDep,
+    projects: AccessibleProjectsDep,
+    *,
     after: int = Query(0, ge=0, le=MAX_ID),
     limit: int = Query(200, ge=1, le=1000),
     follow: bool = False,
@@ -60,7 +63,7 @@ async def list_events(
     found = await context.store.events.list(app, after=after, limit=limit)
     if not found:
         await context.store.apps.get(app)
-    return sse_response(_follow_events(context, app, after)) if follow else EventList(events=found)
+    return sse_response(_follow_events(context, app, after, projects)) if follow else EventList(events=found)
 
 
 @router.get(
@@ -110,7 +113,7 @@ async def list_node_events(
     """
     after = max(after, int(last_event_id or 0))
     if follow:
-        return sse_response(_follow_events(context, "", after))
+        return sse_response(_follow_events(context, "", after, None))
     return EventList(events=await context.store.events.list("", after=after, limit=limit))
 
 
@@ -131,9 +134,12 @@ async def list_recent_node_events(
     return EventPage(events=[*found[:limit]], next_before=found[limit - 1].id if len(found) > limit else None)
 
 
-async def _follow_events(context: ContextDep, app: str, after: int) -> AsyncIterator[ServerSentEvent]:
+async def _follow_events(
+    context: ContextDep, app: str, after: int, projects: ProjectFilter
+) -> AsyncIterator[ServerSentEvent]:
     while True:
-        for event in await context.store.events.list(app, after=after):
+        # The name may pass to another project while the stream is open.
+        for event in await context.store.events.list(app, after=after, projects=projects):
             yield ServerSentEvent(event="event", data=event, id=str(event.id))
             after = event.id
         await asyncio.sleep(_POLL_INTERVAL_S)

@@ -4,9 +4,11 @@ from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from typing import Annotated
 
-from fastapi import Query
+from fastapi import Depends, Query
 
 from api.context import ApiContext
+from api.deps import ContextDep
+from api.permissions import AccessDep, VisibleAppsDep
 from iarnet.errors import (
     Conflict,
     GatewayRefused,
@@ -17,7 +19,7 @@ from iarnet.errors import (
 )
 from iarnet.gateway.base import Gateway
 from iarnet.models.base import AppName
-from iarnet.store.base import Store
+from iarnet.models.project import AppFilter
 
 GATEWAY_WRITE_ERRORS = (NotFound, Conflict, GatewayRefused, GatewayUnavailable, PrerequisiteMissing)
 StoreWrite = Callable[[], Awaitable[None]]
@@ -60,7 +62,15 @@ def require_gateway(context: ApiContext) -> Gateway:
     return context.gateway
 
 
-async def check_app_exists(store: Store, app: str | None) -> None:
-    """Raise `NotFound` if `app` is specified and does not exist."""
-    if app is not None:
-        await store.apps.get(app)
+async def _get_listed_apps(
+    context: ContextDep, access: AccessDep, visible: VisibleAppsDep, app: AppFilterQuery = None
+) -> AppFilter:
+    if app is None:
+        return visible
+    await access.authorize("app", app)
+    await context.store.apps.get(app)
+    return frozenset({app})
+
+
+ListedAppsDep = Annotated[AppFilter, Depends(_get_listed_apps)]
+"""The application in the query, which must exist, or else all that the caller may read."""

@@ -8,8 +8,9 @@ from fastapi.responses import PlainTextResponse
 
 from api.deps import ContextDep
 from api.errors import error_responses
-from api.permissions import require
+from api.permissions import VisibleAppsDep, VisibleProjectsDep, require
 from iarnet.errors import GatewayError, StoreUnavailable
+from iarnet.models.project import is_visible
 
 router = APIRouter(tags=["node"])
 
@@ -22,7 +23,7 @@ router = APIRouter(tags=["node"])
     responses=error_responses(),
     dependencies=[require("node.read", "node")],
 )
-async def get_metrics(context: ContextDep) -> PlainTextResponse:
+async def get_metrics(context: ContextDep, projects: VisibleProjectsDep, apps: VisibleAppsDep) -> PlainTextResponse:
     """Return traffic metrics per component and user-defined route, and the number of tasks in each state."""
     # Imported lazily: the Prometheus client would add about 70 ms to every node's startup.
     from api.views.prometheus import METRICS_CONTENT_TYPE, render_metrics, render_task_metrics
@@ -31,7 +32,7 @@ async def get_metrics(context: ContextDep) -> PlainTextResponse:
         traffic, up = (await context.gateway.traffic_stats(), True) if context.gateway else ([], False)
     except GatewayError:
         traffic, up = [], False
-    text = await asyncio.to_thread(render_metrics, traffic, up=up)
+    text = await asyncio.to_thread(render_metrics, [each for each in traffic if is_visible(each.app, apps)], up=up)
     with suppress(StoreUnavailable):  # traffic continues without the store, and must stay observable
-        text = render_task_metrics(await context.store.tasks.count_states()) + text
+        text = render_task_metrics(await context.store.tasks.count_states(projects=projects)) + text
     return PlainTextResponse(text, media_type=METRICS_CONTENT_TYPE)

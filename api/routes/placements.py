@@ -6,8 +6,15 @@ from fastapi import APIRouter, Body, Query
 
 from api.deps import ContextDep
 from api.errors import error_responses
-from api.permissions import PrincipalDep, require
+from api.permissions import (
+    AccessibleProjectsDep,
+    PrincipalDep,
+    ProjectDep,
+    VisibleProjectsDep,
+    require,
+)
 from api.routes.tasks import TasksDep, authorize_specs
+from api.views.foreign_work import mask_explanation, mask_placements, mask_simulation
 from api.views.placements import explain_app, explain_task, list_placements
 from api.views.simulation import simulate_scenario
 from iarnet.errors import AlreadyExists, Conflict, NotFound
@@ -36,6 +43,7 @@ class PlacementList(Value):
 )
 async def list_recent_placements(
     context: ContextDep,
+    projects: VisibleProjectsDep,
     kind: Annotated[WorkloadKind | None, Query(description="Only decisions for this kind of workload.")] = None,
     limit: Annotated[int, Query(ge=1, le=200)] = 50,
 ) -> PlacementList:
@@ -43,7 +51,8 @@ async def list_recent_placements(
 
     The list changes only together with a task or an application, so their change notices cover it.
     """
-    return PlacementList(placements=await list_placements(context.store, kind, limit))
+    records = await list_placements(context.store, kind, limit, projects)
+    return PlacementList(placements=await mask_placements(context.store, records, projects))
 
 
 @router.get(
@@ -53,9 +62,13 @@ async def list_recent_placements(
     responses=error_responses(NotFound, Conflict),
     dependencies=[_READ_TASKS],
 )
-async def get_task_explanation(task_id: TaskId, context: ContextDep, tasks: TasksDep) -> TaskExplanation:
+async def get_task_explanation(
+    task_id: TaskId, context: ContextDep, tasks: TasksDep, projects: AccessibleProjectsDep
+) -> TaskExplanation:
     """Return the stored decision of each attempt and, for work that waits, what keeps it from starting now."""
-    return await explain_task(context.store, tasks.dispatcher, task_id)
+    return await mask_explanation(
+        context.store, await explain_task(context.store, tasks.dispatcher, task_id), projects
+    )
 
 
 @router.get(
@@ -86,7 +99,12 @@ async def simulate(
     context: ContextDep,
     tasks: TasksDep,
     principal: PrincipalDep,
+    project: ProjectDep,
+    projects: AccessibleProjectsDep,
 ) -> SimulationResult:
-    """Run the scheduler on an edited copy of the present state. Nothing is changed or stored."""
+    """Run the scheduler on an edited copy of the present state. Nothing is changed or stored.
+
+    The scenario's tasks are in the selected project. The result leaves out the work of other people's projects.
+    """
     authorize_specs(principal, scenario.tasks)
-    return await simulate_scenario(context, tasks, scenario)
+    return await mask_simulation(context.store, await simulate_scenario(context, tasks, scenario, project), projects)

@@ -5,7 +5,7 @@ from pydantic import Field
 
 from api.deps import ContextDep
 from api.errors import error_responses
-from api.permissions import PrincipalDep, require
+from api.permissions import PrincipalDep, VisibleAppsDep, VisibleProjectsDep, require
 from api.provider_registration import check_registration, edit_provider, register_provider, unregister_provider
 from api.schemas.providers import ComputeResource, ConnectionTest, ProviderChanges, WorkloadList
 from api.schemas.requests import PlainText
@@ -13,6 +13,7 @@ from api.views import resources
 from iarnet.errors import AlreadyExists, Conflict, NotFound, ProviderRefused, ProviderUnavailable
 from iarnet.models.base import Value
 from iarnet.models.peer_feed import DiscoveredProvider
+from iarnet.models.project import is_visible
 from iarnet.models.provider import (
     ProviderHealth,
     ProviderRegistration,
@@ -176,11 +177,13 @@ async def test_provider(provider_id: PlainText, context: ContextDep) -> Provider
     responses=error_responses(),
     dependencies=[require("app.read", "app"), require("task.read", "task")],
 )
-async def list_workloads(context: ContextDep, provider: PlainText | None = None) -> WorkloadList:
+async def list_workloads(
+    context: ContextDep, projects: VisibleProjectsDep, apps: VisibleAppsDep, provider: PlainText | None = None
+) -> WorkloadList:
     """Return the instances of each component and the active tasks on each provider, or on one `provider`."""
     return WorkloadList(
-        workloads=await resources.list_workloads(context, provider),
-        tasks=await resources.list_task_reservations(context, provider),
+        workloads=[each for each in await resources.list_workloads(context, provider) if is_visible(each.app, apps)],
+        tasks=await resources.list_task_reservations(context, provider, projects),
     )
 
 

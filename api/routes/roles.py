@@ -190,9 +190,8 @@ async def _save_binding(
     binding = RoleBinding(
         subject_kind=subject_kind, subject=subject, role=body.role, project=project, permissions=permissions
     )
-    if lacking := sorted(
-        each for each in binding.actions | MEMBER_ACTIONS if not principal.is_allowed(each, project)
-    ):
+    granted = binding.actions | MEMBER_ACTIONS
+    if lacking := sorted(each for each in granted if not principal.is_allowed(each, project)):
         message = f"{principal.name} cannot grant the permission {lacking[0]} without having it."
         raise Forbidden(message, where="role", hint="Ask an administrator of all projects.")
     await context.store.role_bindings.save(binding)

@@ -9,7 +9,7 @@ from fastapi.sse import ServerSentEvent
 
 from api.deps import RunsDep
 from api.errors import error_responses
-from api.permissions import require
+from api.permissions import MayConfigureDep, require
 from api.runs.status import RunEnd
 from api.streaming.sse import sse_openapi_responses, sse_response
 from iarnet.errors import NotFound, PrerequisiteMissing
@@ -41,15 +41,23 @@ async def get_run_progress(workflow_id: WorkflowId, run_id: RunId, runs: RunsDep
     responses=error_responses(NotFound, PrerequisiteMissing) | sse_openapi_responses("progress", "done"),
     dependencies=[require("run.read", "run")],
 )
-async def follow_run(workflow_id: WorkflowId, run_id: RunId, runs: RunsDep) -> StreamingResponse:
+async def follow_run(
+    workflow_id: WorkflowId, run_id: RunId, runs: RunsDep, may_configure: MayConfigureDep
+) -> StreamingResponse:
     """Stream a run's progress as server-sent events.
 
-    `progress` events carry the progress; the final `done` event carries `{progress, result}`.
+    `progress` events carry the progress; the final `done` event carries `{progress, result}`. A result can
+    contain overrides, so it is null without `app.configure`.
     """
     await runs.check_exists(workflow_id, run_id)
-    return sse_response(_progress_events(runs, workflow_id, run_id))
+    return sse_response(_progress_events(runs, workflow_id, run_id, with_result=may_configure))
 
 
-async def _progress_events(runs: RunsDep, workflow_id: str, run_id: str) -> AsyncIterator[ServerSentEvent]:
+async def _progress_events(
+    runs: RunsDep, workflow_id: str, run_id: str, *, with_result: bool
+) -> AsyncIterator[ServerSentEvent]:
     async for update in runs.follow(workflow_id, run_id):
-        yield ServerSentEvent(event="done" if isinstance(update, RunEnd) else "progress", data=update)
+        if isinstance(update, RunEnd):
+            yield ServerSentEvent(event="done", data=update if with_result else RunEnd(progress=update.progress))
+        else:
+            yield ServerSentEvent(event="progress", data=update)

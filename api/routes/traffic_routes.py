@@ -7,8 +7,13 @@ from fastapi import APIRouter
 
 from api.deps import ContextDep, WriteLockDep
 from api.errors import error_responses
-from api.permissions import require
-from api.routes.gateway_updates import GATEWAY_WRITE_ERRORS, AppFilterQuery, apply_to_gateway, check_app_exists
+from api.permissions import AccessDep, require
+from api.routes.gateway_updates import (
+    GATEWAY_WRITE_ERRORS,
+    AppFilterQuery,
+    ListedAppsDep,
+    apply_to_gateway,
+)
 from api.schemas.requests import CreateRouteBody, PlainText, RouteBody
 from api.validation.routes import validate_route
 from api.views.apps import map_provider_hosts
@@ -25,6 +30,7 @@ from iarnet.errors import (
 )
 from iarnet.gateway.base import Gateway
 from iarnet.models.base import Value
+from iarnet.models.project import is_visible
 from iarnet.models.traffic import CircuitBreakerStatus, Route, Service
 from iarnet.store.base import Store, TrafficRepository
 
@@ -44,9 +50,8 @@ class RouteList(Value):
     responses=error_responses(NotFound),
     dependencies=[require("traffic.read", "route")],
 )
-async def list_routes(context: ContextDep, app: AppFilterQuery = None) -> RouteList:
+async def list_routes(context: ContextDep, apps: ListedAppsDep, app: AppFilterQuery = None) -> RouteList:
     """Return the routes created by deployments (`derived`) and those added by users."""
-    await check_app_exists(context.store, app)
     traffic = context.store.traffic
     provider_hosts = map_provider_hosts(await context.store.providers.list_states())
     services, endpoints = await traffic.list_services(app), await traffic.list_endpoints(app)
@@ -58,7 +63,8 @@ async def list_routes(context: ContextDep, app: AppFilterQuery = None) -> RouteL
         await traffic.list_routes(app), services, endpoints, provider_hosts, breakers, bind_errors
     )
     recent_traffic = await fetch_route_traffic(context.gateway, app or "")
-    return RouteList(routes=[view.model_copy(update={"traffic": recent_traffic.get(view.id)}) for view in views])
+    listed = (view for view in views if is_visible(view.app, apps))
+    return RouteList(routes=[view.model_copy(update={"traffic": recent_traffic.get(view.id)}) for view in listed])
 
 
 @router.post(
@@ -69,8 +75,11 @@ async def list_routes(context: ContextDep, app: AppFilterQuery = None) -> RouteL
     responses=error_responses(*GATEWAY_WRITE_ERRORS, AlreadyExists, InvalidComponent),
     dependencies=[require("traffic.write", "route")],
 )
-async def add_route(body: CreateRouteBody, context: ContextDep, write_lock: WriteLockDep) -> RouteView:
+async def add_route(
+    body: CreateRouteBody, context: ContextDep, access: AccessDep, write_lock: WriteLockDep
+) -> RouteView:
     """Add a route that sends a component's matching requests to weighted backends."""
+    await access.authorize("app", body.app)
     traffic = context.store.traffic
     taken = {r.id for r in await traffic.list_routes()}
     if body.id in taken:

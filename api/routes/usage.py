@@ -6,7 +6,7 @@ from fastapi import APIRouter, Query
 
 from api.deps import ContextDep
 from api.errors import error_responses
-from api.permissions import require
+from api.permissions import VisibleProjectsDep, require
 from api.routes.providers import get_provider
 from api.schemas.requests import PlainText
 from api.views.usage import (
@@ -40,9 +40,10 @@ RangeQuery = Annotated[UsageRange, Query(alias="range", description="How far bac
     responses=error_responses(),
     dependencies=[require("app.read", "app")],
 )
-async def list_app_usage(context: ContextDep) -> AppUsageList:
+async def list_app_usage(context: ContextDep, projects: VisibleProjectsDep) -> AppUsageList:
     """Return the current usage of every application."""
-    return AppUsageList(apps=[usage async for _, _, usage in iterate_app_usage(context.store, context.clock())])
+    found = iterate_app_usage(context.store, context.clock(), projects)
+    return AppUsageList(apps=[usage async for _, _, usage in found])
 
 
 @router.get(
@@ -52,10 +53,10 @@ async def list_app_usage(context: ContextDep) -> AppUsageList:
     responses=error_responses(),
     dependencies=[require("task.read", "task")],
 )
-async def list_task_usage(context: ContextDep) -> TaskUsageList:
+async def list_task_usage(context: ContextDep, projects: VisibleProjectsDep) -> TaskUsageList:
     """Return the reservation and the current usage of every running task."""
     store, now = context.store, context.clock()
-    tasks = await store.tasks.list_tasks(["running"])
+    tasks = await store.tasks.list_tasks(["running"], projects=projects)
     return TaskUsageList(tasks=build_task_usage(tasks, await load_current_usage(store, now), now))
 
 

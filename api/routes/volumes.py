@@ -5,11 +5,12 @@ from fastapi import APIRouter
 from api.context import ApiContext
 from api.deps import ContextDep, RunsDep, StarterDep
 from api.errors import error_responses
-from api.permissions import require
+from api.permissions import AccessDep, VisibleAppsDep, require
 from api.schemas.requests import PlainText
 from api.views.volumes import VolumeView, list_volume_views
 from iarnet.errors import ChangeInProgress, Conflict, NotFound, PrerequisiteMissing, ProviderError, VolumeUnavailable
 from iarnet.models.base import Value
+from iarnet.models.project import is_visible
 from iarnet.models.reconciliation import ProviderDriftReport, ReconcileRequest
 from iarnet.planning.drift import CHANGING_STATUSES
 
@@ -29,9 +30,15 @@ class VolumeList(Value):
     responses=error_responses(),
     dependencies=[require("volume.read", "app")],
 )
-async def list_volumes(context: ContextDep, app: PlainText = "") -> VolumeList:
+async def list_volumes(
+    context: ContextDep, access: AccessDep, apps: VisibleAppsDep, app: PlainText = ""
+) -> VolumeList:
     """Return all volumes, or those of one application, including deleted applications."""
-    return VolumeList(volumes=await list_volume_views(context, app))
+    if app:
+        await access.authorize("app", app)
+    return VolumeList(
+        volumes=[each for each in await list_volume_views(context, app) if app or is_visible(each.app, apps)]
+    )
 
 
 @router.delete(

@@ -2,9 +2,9 @@
 
 from fastapi import APIRouter
 
-from api.deps import ContextDep
+from api.deps import ContextDep, RunsDep
 from api.errors import error_responses
-from api.permissions import require
+from api.permissions import AccessDep, require
 from api.schemas.requests import ReplayBody
 from iarnet.errors import NotFound, PrerequisiteMissing
 from iarnet.models.workflow_io import ReplayReport
@@ -19,6 +19,8 @@ router = APIRouter(prefix="/api/v1", tags=["runs"])
     responses=error_responses(NotFound, PrerequisiteMissing),
     dependencies=[require("run.replay", "run")],
 )
-async def replay_run(body: ReplayBody, context: ContextDep) -> ReplayReport:
+async def replay_run(body: ReplayBody, context: ContextDep, access: AccessDep, runs: RunsDep) -> ReplayReport:
     """Replay a run's history against the current code and report any difference."""
+    await access.authorize("run", body.workflow_id)
+    await runs.check_not_inherited(body.workflow_id, body.run_id)
     return await context.replay(body.workflow_id, body.run_id)

@@ -59,7 +59,7 @@ class WorkflowRunMonitor:
         handle = self.client.get_workflow_handle(workflow_id, run_id=run_id)
         description = await self._describe(handle)
         if description is None:
-            return await self._load_stored(run_id)
+            return await self._load_stored(workflow_id, run_id)
         if description.status in _CLOSED_STATUSES:
             return (await self._wait_for_end(handle, app, run_id)).progress
         return await self._query(handle, app, run_id)
@@ -76,7 +76,13 @@ class WorkflowRunMonitor:
         """Raise `NotFound` if neither Temporal nor the store has the run."""
         _app_from_workflow_id(workflow_id)
         if await self._describe(self.client.get_workflow_handle(workflow_id, run_id=run_id)) is None:
-            await self._load_stored(run_id)
+            await self._load_stored(workflow_id, run_id)
+
+    async def check_not_inherited(self, workflow_id: str, run_id: str | None) -> None:
+        """Raise `NotFound` if a run of an application started while another project had that name."""
+        is_reused = "." in workflow_id and await self.store.projects.find_claim_time(workflow_id.split(".")[1])
+        if is_reused and await self._describe(self.client.get_workflow_handle(workflow_id, run_id=run_id)) is None:
+            raise _run_not_found_error(run_id or workflow_id)
 
     async def follow(self, workflow_id: str, run_id: str) -> AsyncIterator[DeploymentProgress | RunEnd]:
         """Yield each distinct progress value, then a `RunEnd`.
@@ -113,12 +119,15 @@ class WorkflowRunMonitor:
             raise to_iarnet_error(error) from error
 
     async def _describe(self, handle: WorkflowHandle[Any, Any]) -> WorkflowExecutionDescription | None:
+        """Describe a run, unless it is unknown, or started while another project had its application's name."""
         try:
-            return await handle.describe(rpc_timeout=QUERY_TIMEOUT)
+            description = await handle.describe(rpc_timeout=QUERY_TIMEOUT)
         except RPCError as error:
             if error.status in (RPCStatusCode.NOT_FOUND, RPCStatusCode.INVALID_ARGUMENT):
                 return None
             raise
+        claimed_at = await self.store.projects.find_claim_time(handle.id.split(".")[1])
+        return None if claimed_at and description.start_time < claimed_at else description
 
     async def _query(
         self, handle: WorkflowHandle[Any, Any], app: str, run_id: str, query_timeout: timedelta = QUERY_TIMEOUT
@@ -162,10 +171,11 @@ class WorkflowRunMonitor:
             progress = progress.model_copy(update={"status": status})
         return RunEnd(progress=progress.model_copy(update={"failure": progress.failure or failure}), result=result)
 
-    async def _load_stored(self, run_id: str) -> DeploymentProgress:
+    async def _load_stored(self, workflow_id: str, run_id: str) -> DeploymentProgress:
         deployment = await self.store.deployments.find_by_run(run_id)
-        if deployment is None:
-            raise NotFound("Run not found.", where=run_id, hint="Finished runs are retained for 30 days.")
+        # The request was authorized for the workflow ID alone.
+        if deployment is None or deployment.workflow_id != workflow_id:
+            raise _run_not_found_error(run_id)
         return _stored_progress(deployment)
 
 
@@ -187,6 +197,10 @@ def _app_from_workflow_id(workflow_id: str) -> str:
     if kind not in _WORKFLOW_ID_PREFIXES or not rest:
         raise NotFound("Run not found.", where=workflow_id, hint="Workflow IDs have the form `change.APP`.")
     return rest.partition(".")[0]
+
+
+def _run_not_found_error(where: str) -> NotFound:
+    return NotFound("Run not found.", where=where, hint="Finished runs are retained for 30 days.")
 
 
 def _stored_progress(deployment: Deployment) -> DeploymentProgress:

@@ -53,8 +53,9 @@ def require_component(components: Mapping[str, Component], name: str, where: str
     return components[name]
 
 
-def check_external_address(address: IPv4Address | IPv6Address, services: Iterable[Service]) -> None:
+def check_external_address(address: IPv4Address | IPv6Address, services: Iterable[Service], app: str) -> None:
     """Raise `InvalidInput` for an address that points at this host or bypasses application isolation."""
+    address = (isinstance(address, IPv6Address) and address.ipv4_mapped) or address
     local = address.is_loopback or address.is_link_local or address.is_unspecified
     if local or address.is_multicast or address == IPv4Address("255.255.255.255"):
         hint = "Use a unicast address that the gateway can reach over the network."
@@ -62,7 +63,8 @@ def check_external_address(address: IPv4Address | IPv6Address, services: Iterabl
     inside = next((s for s in services if address in ip_network(s.subnet, strict=False)), None)
     if inside:
         hint = "Deployed instances become endpoints automatically."
-        raise InvalidInput(f"{address} is in the network of application {inside.app!r}.", where="address", hint=hint)
+        owner = f"application {app!r}" if inside.app == app else "another application"
+        raise InvalidInput(f"{address} is in the network of {owner}.", where="address", hint=hint)
 
 
 def resolve_route_port(components: Mapping[str, Component], name: str, number: int, where: str) -> int:

@@ -9,6 +9,7 @@ from pydantic import Field
 from api.views.apps import AppView, load_app_views
 from iarnet.models.app import App, AppStatus
 from iarnet.models.base import Value
+from iarnet.models.project import ProjectFilter
 from iarnet.store.base import Store
 
 AppOrder = Literal["name", "updated"]
@@ -27,10 +28,17 @@ class AppList(Value):
 
 
 async def load_app_list(
-    store: Store, *, search: str, statuses: Collection[AppStatus], order: AppOrder, offset: int, limit: int
+    store: Store,
+    projects: ProjectFilter,
+    *,
+    search: str,
+    statuses: Collection[AppStatus],
+    order: AppOrder,
+    offset: int,
+    limit: int,
 ) -> AppList:
     """Load a page of applications. The number of queries does not depend on the number of applications."""
-    apps = [app for app in await store.apps.list() if _matches_search(app, search)]
+    apps = [app for app in await store.apps.list(projects) if _matches_search(app, search)]
     # After a failed deployment, the reported status depends on the instances.
     views = {view.name: view for view in await load_app_views(store, [app for app in apps if app.status == "failed"])}
     status = {app.name: views.get(app.name, app).status for app in apps}

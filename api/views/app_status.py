@@ -14,6 +14,7 @@ from api.views.volumes import read_volume_sizes
 from iarnet.models.app import App, AppEvent, AppStatus
 from iarnet.models.base import Timestamp, Value
 from iarnet.models.instance import InstanceRecord
+from iarnet.models.project import ProjectFilter
 from iarnet.models.provider import ProviderState
 from iarnet.models.quantity import format_uptime
 
@@ -88,7 +89,9 @@ class ApplicationStatus(_CamelCaseValue):
     last_updated: Timestamp
 
 
-async def load_app_statuses(context: ApiContext, *, events_per_app: int) -> list[ApplicationStatus]:
+async def load_app_statuses(
+    context: ApiContext, *, events_per_app: int, projects: ProjectFilter = None
+) -> list[ApplicationStatus]:
     """Load the status of all applications, sorted by name, each with its latest events."""
     store, now = context.store, context.clock()
     volumes = await _load_volumes(context, now)
@@ -96,7 +99,7 @@ async def load_app_statuses(context: ApiContext, *, events_per_app: int) -> list
     suspended = {(e.instance, e.provider_id) for e in await store.traffic.list_endpoints() if e.state == "suspended"}
     events = await store.events.list_latest(events_per_app) if events_per_app else {}
     statuses = []
-    async for app, records, usage in iterate_app_usage(store, now):
+    async for app, records, usage in iterate_app_usage(store, now, projects):
         # A job is not expected to keep running, and a stopped application has nothing to check.
         checked = [record for record in records if record.kind != "job" and app.status != "stopped"]
         checks = [_check_instance(record, providers, suspended, now) for record in checked]

@@ -92,6 +92,7 @@ class AppView(Value):
     """
 
     name: str = Field(examples=["shop"])
+    project: str = Field(examples=["default"])
     title: str = ""
     description: str = ""
     type: AppType | None = None
@@ -144,10 +145,9 @@ async def load_app_view(context: ApiContext, name: str) -> AppView:
     return build_app_view(found)
 
 
-async def load_app_views(store: Store, apps: Sequence[App] | None = None) -> list[AppView]:
-    """Load the views of `apps`, or of all applications."""
-    records = await load_records_of_apps(store, await store.apps.list() if apps is None else apps)
-    return [build_app_view(each) for each in records]
+async def load_app_views(store: Store, apps: Sequence[App]) -> list[AppView]:
+    """Load the views of applications."""
+    return [build_app_view(each) for each in await load_records_of_apps(store, apps)]
 
 
 async def load_app_records(store: Store, app: App) -> AppRecords:
@@ -225,7 +225,7 @@ def build_app_view(records: AppRecords) -> AppView:
     main = select_main_component(source.components if source else ())
     return AppView(
         **records.app.model_dump(
-            include={"name", "title", "description", "commit", "revision", "created_at", "updated_at"}
+            include={"name", "project", "title", "description", "commit", "revision", "created_at", "updated_at"}
         ),
         status=_status(records.app, own),
         type=_APP_TYPES[main.kind] if main else None,

@@ -8,6 +8,7 @@ from api.schemas.devices import CountedGpus, DeviceHolder, DeviceList, DeviceSta
 from iarnet.errors import NotFound
 from iarnet.models.devices import GPU, WHOLE_DEVICE_MILLIS, Device
 from iarnet.models.lease import Lease
+from iarnet.models.project import ProjectFilter, is_visible
 from iarnet.models.provider import ProviderInfo, ProviderState
 from iarnet.models.sharing import is_borrowed
 from iarnet.models.workload import is_task_app
@@ -16,14 +17,15 @@ from iarnet.placement.devices import DeviceAllocator, sum_granted_millis
 from iarnet.store.base import Store
 
 
-async def load_devices(context: ApiContext) -> DeviceList:
+async def load_devices(context: ApiContext, projects: ProjectFilter) -> DeviceList:
     """Return the devices of the providers that this node can place work on."""
     known = await context.store.providers.list_states()
     # Another node on this store has its own entry for each peer, and so has each adoption.
     states = [
         s for s in known if not s.info.node_id or (s.info.home == context.node and not s.info.adopted_origin_id)
     ]
-    listed = [each for state in states if state.capacity.devices for each in await _describe(context.store, state)]
+    with_devices = [state for state in states if state.capacity.devices]
+    listed = [each for state in with_devices for each in await _describe(context.store, state, projects)]
     counted = [
         CountedGpus(
             provider_id=state.info.id,
@@ -37,8 +39,8 @@ async def load_devices(context: ApiContext) -> DeviceList:
     return DeviceList(devices=listed, counted=counted)
 
 
-async def _describe(store: Store, state: ProviderState) -> list[DeviceStatus]:
-    holders, granted = await _list_holders(store, state.info), sum_granted_millis(state.granted)
+async def _describe(store: Store, state: ProviderState, projects: ProjectFilter) -> list[DeviceStatus]:
+    holders, granted = await _list_holders(store, state.info, projects), sum_granted_millis(state.granted)
     allocator = DeviceAllocator(state.capacity.devices, state.granted)
     return [
         DeviceStatus(
@@ -62,15 +64,20 @@ def _is_lent(info: ProviderInfo, device: Device) -> bool:
     return bool(info.peer_limit.gpu_millis if device.kind == GPU else info.peer_device_limits.get(device.kind))
 
 
-async def _list_holders(store: Store, info: ProviderInfo) -> defaultdict[str, list[DeviceHolder]]:
+async def _list_holders(
+    store: Store, info: ProviderInfo, projects: ProjectFilter
+) -> defaultdict[str, list[DeviceHolder]]:
     """Return the holders by device ID."""
     holders = defaultdict[str, list[DeviceHolder]](list)
-    for lease in (each for each in await store.ledger.list_leases(info.id) if each.devices):
+    leases = await store.ledger.list_leases(info.id)
+    for lease in (each for each in leases if each.devices and is_visible(each.project, projects)):
         holder = await _identify_holder(store, lease)
         for grant in lease.devices:
             holders[grant.device_id].append(holder.model_copy(update={"millis": grant.millis}))
     # A peer picks the devices of an application's instance when it is deployed, so only the instance names them.
-    for instance in await store.instances.list(provider_id=info.id) if info.node_id else ():
+    instances = await store.instances.list(provider_id=info.id) if info.node_id else ()
+    owners = await store.projects.find_projects("app", {each.app for each in instances if each.devices})
+    for instance in (each for each in instances if is_visible(owners.get(each.app), projects)):
         for grant in instance.devices:
             holder = DeviceHolder(kind="application", id=instance.app, name=instance.component, millis=grant.millis)
             holders[grant.device_id].append(holder)

@@ -12,6 +12,7 @@ from iarnet.models.explanation import (
     WaitExplanation,
     WorkloadKind,
 )
+from iarnet.models.project import ProjectFilter
 from iarnet.models.task import ACTIVE_STATES, WAITING_STATES, Task
 from iarnet.scheduling.wait_explanation import explain_wait, format_names
 from iarnet.store.base import Store
@@ -22,12 +23,15 @@ _PLACEMENT_FAILURES = {
 }
 
 
-async def list_placements(store: Store, kind: WorkloadKind | None, limit: int) -> list[PlacementRecord]:
+async def list_placements(
+    store: Store, kind: WorkloadKind | None, limit: int, projects: ProjectFilter = None
+) -> list[PlacementRecord]:
     """Return the newest decisions of one kind, or of all."""
-    records = [] if kind == "application" else await store.placements.list_recent(kind, limit)
+    records = [] if kind == "application" else await store.placements.list_recent(kind, limit, projects)
     if kind in (None, "application"):
         total = len(records) + limit
-        async for record in _read_components(store, await store.deployments.list_recent(limit=limit)):
+        deployments = await store.deployments.list_recent(limit=limit, projects=projects)
+        async for record in _read_components(store, deployments):
             records.append(record)
             if len(records) == total:
                 break

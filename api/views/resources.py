@@ -6,6 +6,7 @@ from datetime import datetime
 from api.context import ApiContext
 from api.schemas.providers import ComputeResource, ResourceAmount, ResourceStatus, TaskReservation, Workload
 from iarnet.errors import NotFound
+from iarnet.models.project import ProjectFilter
 from iarnet.models.provider import ProviderHealth, ProviderRegistration, ProviderState
 from iarnet.models.resources import GIB, Capacity, ResourceKind, Resources
 from iarnet.models.task import ACTIVE_STATES
@@ -83,7 +84,9 @@ async def list_workloads(context: ApiContext, provider_id: str | None) -> list[W
     ]
 
 
-async def list_task_reservations(context: ApiContext, provider_id: str | None) -> list[TaskReservation]:
+async def list_task_reservations(
+    context: ApiContext, provider_id: str | None, projects: ProjectFilter
+) -> list[TaskReservation]:
     """Return the tasks that hold capacity on one provider, or on all."""
     return [
         TaskReservation(
@@ -93,7 +96,7 @@ async def list_task_reservations(context: ApiContext, provider_id: str | None) -
             state=task.state,
             resources=task.spec.resources,
         )
-        for task in await context.store.tasks.list_tasks(ACTIVE_STATES)
+        for task in await context.store.tasks.list_tasks(ACTIVE_STATES, projects=projects)
         if (attempt := task.active_attempt) and provider_id in (None, attempt.provider_id)
     ]
 

@@ -13,6 +13,7 @@ from iarnet.models.component import Component
 from iarnet.models.instance import Instance
 from iarnet.models.lease import Lease
 from iarnet.models.placement import Placement
+from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.models.provider import ProviderState
 from iarnet.models.scheduler import PlacementContext
 from iarnet.models.simulation import Scenario, SimulatedWorkload, SimulationResult
@@ -38,7 +39,9 @@ from iarnet.tasks.service import TaskService
 _RUNNING_STATUSES = ("running", "degraded", "deploying", "failed")
 
 
-async def simulate_scenario(context: ApiContext, tasks: TaskService, scenario: Scenario) -> SimulationResult:
+async def simulate_scenario(
+    context: ApiContext, tasks: TaskService, scenario: Scenario, project: str = DEFAULT_PROJECT
+) -> SimulationResult:
     """Return the scheduler's reaction to a scenario. The store is only read, and no provider is called.
 
     Raises:
@@ -47,7 +50,7 @@ async def simulate_scenario(context: ApiContext, tasks: TaskService, scenario: S
         InvalidInput: A hypothetical task cannot be simulated.
     """
     store, now = context.store, context.clock()
-    submitted = await _expand_tasks(context, scenario)
+    submitted = [task.model_copy(update={"project": project}) for task in await _expand_tasks(context, scenario)]
     rows = (await store.tasks.list_tasks((*WAITING_STATES, *ACTIVE_STATES)))[::-1]
     snapshot, peers = (
         await tasks.dispatcher.take_snapshot(*{task.project for task in submitted}),

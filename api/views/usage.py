@@ -12,6 +12,7 @@ from iarnet.models.app import App
 from iarnet.models.base import Timestamp, Value
 from iarnet.models.host import HOST_METRICS
 from iarnet.models.instance import InstanceRecord, InstanceState
+from iarnet.models.project import ProjectFilter
 from iarnet.models.task import Task, TaskId, TaskResources
 from iarnet.models.usage import METRICS, RANGES, Usage, UsagePoint, UsageRange, UsageReport, sum_metrics, sum_usage
 from iarnet.models.workload import WorkloadType
@@ -161,13 +162,15 @@ async def load_current_usage(store: Store, now: datetime, app: str | None = None
     )
 
 
-async def iterate_app_usage(store: Store, now: datetime) -> AsyncIterator[tuple[App, list[InstanceRecord], AppUsage]]:
+async def iterate_app_usage(
+    store: Store, now: datetime, projects: ProjectFilter
+) -> AsyncIterator[tuple[App, list[InstanceRecord], AppUsage]]:
     """Yield each application with its instances and current usage, from a constant number of queries."""
     records: dict[str, list[InstanceRecord]] = {}
     for record in await store.instances.list_records():
         records.setdefault(record.instance.app, []).append(record)
     current = await load_current_usage(store, now)
-    for number, app in enumerate(await store.apps.list()):
+    for number, app in enumerate(await store.apps.list(projects)):
         own = records.get(app.name, [])
         yield app, own, build_app_usage(app.name, own, current, now)
         if number % _APPS_BETWEEN_YIELDS == 0:

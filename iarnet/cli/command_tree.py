@@ -30,6 +30,7 @@ from iarnet.cli.commands import (
     node,
     peers,
     pools,
+    projects,
     providers,
     quotas,
     reconcile,
@@ -57,6 +58,7 @@ HELP_SECTIONS = {
     "Inspect": ("apps", "status", "usage", "costs", "top", "logs", "events", "audit", "why", "simulate", "replay"),
     "Traffic": ("domains", "routes", "endpoints", "ca"),
     "Sign in": ("login", "logout", "whoami", "context"),
+    "Access": ("projects",),
     "Node and providers": (
         "up",
         "api",
@@ -230,6 +232,15 @@ COMMANDS: dict[str, Command] = {
     "scheduler": Group(
         "Show and set the placement policy.",
         {"ls": scheduler.list_policies, "set": scheduler.set_policy, "reset": scheduler.reset_policy},
+    ),
+    "projects": Group(
+        "List and manage projects.",
+        {
+            "ls": projects.list_projects,
+            "create": projects.create_project,
+            "edit": projects.edit_project,
+            "rm": projects.delete_project,
+        },
     ),
     "pools": Group(
         "List and manage pools of nodes and providers.",

@@ -10,11 +10,17 @@ from iarnet.models.base import Timestamp, Value
 DEFAULT_PROJECT = "default"
 """The project of everything that was created without one. It always exists."""
 
+FOREIGN_APP = "an application of another project"
+"""What an error calls the holder of a port, a domain or a name, if the caller may not know it."""
+
 PROJECT_NAME_PATTERN = r"^[a-z0-9]([a-z0-9-]{0,38}[a-z0-9])?$"
 ProjectName = Annotated[str, StringConstraints(pattern=PROJECT_NAME_PATTERN), Field(examples=["vision"])]
 
 ProjectFilter = frozenset[str] | None
 """The projects whose resources a list includes. None includes every project, and whatever has no project."""
+
+AppFilter = frozenset[str] | None
+"""The names of the applications that a list includes. None includes all."""
 
 
 class Project(Value):
@@ -25,9 +31,9 @@ class Project(Value):
     created_at: Timestamp
 
 
-def is_visible(project: str | None, projects: ProjectFilter) -> bool:
-    """Return whether a filter includes a resource of `project`. None and "" stand for no project."""
-    return projects is None or project in projects
+def is_visible(name: str | None, included: ProjectFilter | AppFilter) -> bool:
+    """Return whether a filter includes a project or an application. None and "" stand for no project."""
+    return included is None or name in included
 
 
 def project_not_found_error(name: str) -> NotFound:

@@ -7,7 +7,7 @@ from sqlalchemy import ColumnElement, Connection, Select, delete, func, select
 
 from iarnet.errors import AlreadyExists
 from iarnet.models.lease import Lease
-from iarnet.models.project import DEFAULT_PROJECT, ProjectFilter, is_visible, project_not_found_error
+from iarnet.models.project import DEFAULT_PROJECT, FOREIGN_APP, ProjectFilter, is_visible, project_not_found_error
 from iarnet.models.sharing import is_borrowed
 from iarnet.models.workload import is_task_app
 from iarnet.secrets.base import app_secret_prefix
@@ -70,7 +70,7 @@ def assign_lease_projects(connection: Connection, leases: dict[str, Lease]) -> d
 def claim_app_name(
     connection: Connection, app: str, project: str, now: datetime, take_from: ProjectFilter = frozenset()
 ) -> None:
-    """Assign a name in the caller's serializable transaction. See `ProjectRepository.claim_app_name`."""
+    """Assign a name in the caller's serializable transaction. See `AppRepository.create`."""
     row = select_rows(connection, _NAMES, name=app).first()
     if row and row.project == project:
         return
@@ -106,4 +106,11 @@ def read_last_deployment(connection: Connection, app: str) -> tuple[int, int]:
 
 def name_taken_error(app: str) -> AlreadyExists:
     """Return the error for a name that another project uses. It tells nothing else about that project."""
-    return AlreadyExists(f"The name {app} is used in another project.", where=app, hint="Choose another name.")
+    hint = "Choose another name with `--name`. If the project is one of yours, select it with `--project`."
+    return AlreadyExists(f"The name {app} is used in another project.", where=app, hint=hint)
+
+
+def describe_holder(connection: Connection, holder: str, app: str) -> str:
+    """Return how an error for `app` may name the application `holder`, which has something that `app` asked for."""
+    is_foreign = find_app_project(connection, holder) != find_app_project(connection, app)
+    return FOREIGN_APP if is_foreign else holder

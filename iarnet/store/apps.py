@@ -12,7 +12,7 @@ from iarnet.models.control import ControlEntry
 from iarnet.models.project import ProjectFilter
 from iarnet.models.source import GitSource
 from iarnet.models.workload import is_task_app
-from iarnet.store.app_names import ensure_app_project, filter_by_app_project, read_last_deployment
+from iarnet.store.app_names import claim_app_name, ensure_app_project, filter_by_app_project, read_last_deployment
 from iarnet.store.base import Clock
 from iarnet.store.database import Database
 from iarnet.store.ledger import release_app_leases
@@ -40,12 +40,25 @@ class SqlAppRepository:
         self._database = database
         self._clock = clock
 
-    async def create(self, name: str, git: GitSource, title: str = "", description: str = "") -> App:
+    async def create(
+        self,
+        name: str,
+        git: GitSource,
+        title: str = "",
+        description: str = "",
+        *,
+        project: str | None = None,
+        take_from: ProjectFilter = frozenset(),
+    ) -> App:
         """Insert the app, or return the existing one, in a serializable transaction."""
         now = self._clock()
-        return await self._database.write_serializable(
-            lambda c: create_app(c, name=name, git=git, title=title, description=description, now=now)
-        )
+
+        def work(connection: Connection) -> App:
+            if project:
+                claim_app_name(connection, name, project, now, take_from)
+            return create_app(connection, name=name, git=git, title=title, description=description, now=now)
+
+        return await self._database.write_serializable(work)
 
     async def get(self, name: str) -> App:
         """Read one app, or raise `NotFound`."""

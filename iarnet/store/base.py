@@ -58,11 +58,24 @@ MAX_CLOCK_SKEW = timedelta(minutes=1)
 class AppRepository(Protocol):
     """Storage of applications."""
 
-    async def create(self, name: str, git: GitSource, title: str = "", description: str = "") -> App:
+    async def create(
+        self,
+        name: str,
+        git: GitSource,
+        title: str = "",
+        description: str = "",
+        *,
+        project: str | None = None,
+        take_from: ProjectFilter = frozenset(),
+    ) -> App:
         """Create an app, or return the existing one with this name and repository unchanged.
 
+        Without `project`, the app is in the project of its name, or in `default`. A name leaves another project only
+        if that one is in `take_from` and nothing but history remains under the name. That history is deleted.
+
         Raises:
-            AlreadyExists: The name belongs to an app from another repository.
+            AlreadyExists: The name belongs to another project, or to an app from another repository.
+            NotFound: The project does not exist.
             InvalidInput: The name is invalid.
         """
         ...
@@ -174,7 +187,7 @@ class DeploymentRepository(Protocol):
         ...
 
     async def list_recent(
-        self, *, statuses: Sequence[DeploymentStatus] = (), limit: int = 50
+        self, *, statuses: Sequence[DeploymentStatus] = (), limit: int = 50, projects: ProjectFilter = None
     ) -> Sequence[Deployment]:
         """Return the deployments of all existing apps, most recently started first. No `statuses` means any."""
         ...
@@ -259,7 +272,9 @@ class EventRepository(Protocol):
         """Return up to `per_app` of the latest events of each existing app, oldest first."""
         ...
 
-    async def list(self, app: str | None = None, after: int = 0, limit: int = 200) -> list[AppEvent]:
+    async def list(
+        self, app: str | None = None, after: int = 0, limit: int = 200, projects: ProjectFilter = None
+    ) -> list[AppEvent]:
         """Return the events with an ID greater than `after`, oldest first. An empty `app` selects node events."""
         ...
 
@@ -865,7 +880,9 @@ class PlacementRepository(Protocol):
         """Return the decisions of a task's latest attempts, newest first."""
         ...
 
-    async def list_recent(self, kind: TaskKind | None, limit: int) -> list[PlacementRecord]:
+    async def list_recent(
+        self, kind: TaskKind | None, limit: int, projects: ProjectFilter = None
+    ) -> list[PlacementRecord]:
         """Return the newest decisions of one kind or of all, newest first."""
         ...
 

@@ -11,8 +11,9 @@ from iarnet.models.activity_io import BeginChangeInput
 from iarnet.models.app import App, AppStatus
 from iarnet.models.deployment import Deployment, DeploymentFailure, DeploymentProgress, DeploymentStatus
 from iarnet.models.plan import ChangeCause, Plan
+from iarnet.models.project import ProjectFilter
 from iarnet.models.workflow_io import ChangeRequest
-from iarnet.store.app_names import read_last_deployment
+from iarnet.store.app_names import filter_by_app_project, read_last_deployment
 from iarnet.store.apps import create_app, delete_app, read_app, update_app
 from iarnet.store.audit_entries import audit_deployment
 from iarnet.store.base import Clock
@@ -107,13 +108,14 @@ class SqlDeploymentRepository:
         )
 
     async def list_recent(
-        self, *, statuses: Sequence[DeploymentStatus] = (), limit: int = 50
+        self, *, statuses: Sequence[DeploymentStatus] = (), limit: int = 50, projects: ProjectFilter = None
     ) -> Sequence[Deployment]:
         """Read the newest deployments of all apps, except those of a deleted app that had the same name."""
         is_current = exists().where(apps.c.name == deployments.c.app, apps.c.created_at <= deployments.c.started_at)
         # Naming every status lets the database use the index, which starts with the status.
         has_status = deployments.c.status.in_(statuses or get_args(DeploymentStatus))
         query = _DEPLOYMENTS.where(has_status, is_current).order_by(deployments.c.started_at.desc())
+        query = filter_by_app_project(query, deployments.c.app, projects)
         return await self._database.read(lambda c: [_row_to_deployment(row) for row in c.execute(query.limit(limit))])
 
     async def get_last_successful_epoch(self, app: str) -> int:

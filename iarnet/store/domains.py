@@ -8,6 +8,7 @@ from sqlalchemy import Connection, select
 from iarnet.errors import AlreadyExists, NotFound
 from iarnet.models.domains import AcmeChallenge, Certificate, Domain
 from iarnet.store import tables
+from iarnet.store.app_names import describe_holder
 from iarnet.store.database import Database
 from iarnet.store.statements import delete_rows, select_rows, upsert_row
 from iarnet.store.traffic import increment_traffic_version
@@ -111,7 +112,8 @@ def _get(connection: Connection, host: str) -> Domain:
 
 def _put(connection: Connection, domain: Domain) -> None:
     holder = select_rows(connection, _HOLDERS, host=domain.host).scalar()
-    if holder not in (None, domain.app):
+    if holder and holder != domain.app:
+        holder = describe_holder(connection, holder, domain.app)
         raise AlreadyExists(
             f"The domain {domain.host} is already used by {holder}.",
             where=domain.host,

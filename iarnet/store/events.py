@@ -7,11 +7,12 @@ from typing import Any
 from sqlalchemy import Connection, Row, Text, bindparam, delete, func, select, text, type_coerce
 
 from iarnet.models.app import AppEvent
+from iarnet.models.project import ProjectFilter
 from iarnet.store.audit_entries import audit_events
 from iarnet.store.base import Clock
 from iarnet.store.database import Database
 from iarnet.store.statements import select_rows, upsert_row
-from iarnet.store.tables import apps, build_logs, events
+from iarnet.store.tables import app_names, apps, build_logs, events
 
 BUILD_LOG_LINES = 2000
 MAX_PEER_EVENTS = 10_000
@@ -23,6 +24,9 @@ _EVENTS_AFTER = (
     .where(events.c.id > bindparam("after"))
     .order_by(events.c.id)
     .limit(bindparam("limit"))
+)
+_PROJECT_EVENTS_AFTER = _EVENTS_AFTER.where(
+    events.c.app.in_(select(app_names.c.name).where(app_names.c.project.in_(bindparam("projects"))))
 )
 _RANKED = (
     select(events.c.id, func.row_number().over(partition_by=events.c.app, order_by=events.c.id.desc()).label("rank"))
@@ -72,11 +76,14 @@ class SqlEventRepository:
 
         return await self._database.read(work)
 
-    async def list(self, app: str | None = None, after: int = 0, limit: int = 200) -> list[AppEvent]:
+    async def list(
+        self, app: str | None = None, after: int = 0, limit: int = 200, projects: ProjectFilter = None
+    ) -> list[AppEvent]:
         """Read up to `limit` events after the ID `after`."""
-        page = {"after": after, "limit": limit}
+        page = {"after": after, "limit": limit, "projects": sorted(projects or ())}
+        query = _EVENTS_AFTER if projects is None else _PROJECT_EVENTS_AFTER
         return await self._database.read(
-            lambda c: [_row_to_event(row) for row in select_rows(c, _EVENTS_AFTER, page, app=app)]
+            lambda c: [_row_to_event(row) for row in select_rows(c, query, page, app=app)]
         )
 
     async def list_before(self, app: str, before: int, limit: int) -> Sequence[AppEvent]:

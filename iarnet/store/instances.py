@@ -9,6 +9,7 @@ from sqlalchemy import Connection, Row, bindparam, select, update
 from iarnet.errors import SpecMismatch
 from iarnet.models.instance import Instance, InstanceRecord, InstanceSpec
 from iarnet.models.volume import VolumeRecord
+from iarnet.store.app_names import describe_holder
 from iarnet.store.apps import app_not_found_error, read_app, stale_epoch_error
 from iarnet.store.base import MAX_CLOCK_SKEW, Clock
 from iarnet.store.database import Database
@@ -51,7 +52,12 @@ class SqlInstanceRepository:
             if epoch > spec.epoch:
                 raise stale_epoch_error(read_app(connection, spec.app), spec.epoch)
             if not upsert_row(connection, instances, key, values, where=_SAME_APP):
-                raise _name_conflict_error(spec, select_rows(connection, _HOLDER, **key).scalar() or "another app")
+                raise _name_conflict_error(
+                    spec,
+                    describe_holder(
+                        connection, select_rows(connection, _HOLDER, **key).scalar() or "another app", spec.app
+                    ),
+                )
             if lease:
                 activate_lease(connection, lease, self._clock())
 

@@ -11,6 +11,7 @@ from iarnet.models.allocation import is_allocation_name
 from iarnet.models.devices import DeviceGrant
 from iarnet.models.lease import HostPort, Lease
 from iarnet.models.preemption import Preemption
+from iarnet.models.project import FOREIGN_APP
 from iarnet.models.quantity import format_milli_units, format_size
 from iarnet.models.resources import Resources
 from iarnet.models.sharing import is_borrowed
@@ -257,8 +258,9 @@ def _require_same_app(requested: dict[str, Lease], held: dict[str, Lease]) -> No
     """Reject name collisions: app `a` with component `b-c` and app `a-b` with `c` share instance names."""
     for id, lease in held.items():
         if lease.app != requested[id].app:
+            holder = lease.app if lease.project == requested[id].project else FOREIGN_APP
             raise SpecMismatch(
-                f"The instance name {id} is already used by {lease.app}.",
+                f"The instance name {id} is already used by {holder}.",
                 where=id,
                 component=requested[id].component,
                 hint=f"Rename the app {requested[id].app} or its component {requested[id].component}.",

@@ -3,14 +3,18 @@
 from sqlalchemy import Connection, bindparam, delete, or_, select
 
 from iarnet.models.explanation import MAX_DECISIONS_PER_TASK, PlacementDecision, PlacementRecord
+from iarnet.models.project import ProjectFilter
 from iarnet.models.task import Task, TaskKind
 from iarnet.store.database import Database
 from iarnet.store.statements import delete_rows, select_rows
-from iarnet.store.tables import placement_decisions
+from iarnet.store.tables import placement_decisions, tasks
 
 _decision = placement_decisions.c
 _NEWEST_FIRST = select(_decision.record).order_by(_decision.number.desc())
 _RECENT = _NEWEST_FIRST.limit(bindparam("limit"))
+_RECENT_IN_PROJECTS = _RECENT.where(
+    _decision.task_id.in_(select(tasks.c.id).where(tasks.c.project.in_(bindparam("projects"))))
+)
 _PRUNE = delete(placement_decisions).where(
     _decision.task_id == bindparam("id"),
     or_(_decision.attempt <= bindparam("too_old"), _decision.attempt >= bindparam("current")),
@@ -27,9 +31,13 @@ class SqlPlacementRepository:
         """Read the decisions of one task."""
         return await self._database.read(lambda c: [*select_rows(c, _NEWEST_FIRST, task_id=task_id).scalars()])
 
-    async def list_recent(self, kind: TaskKind | None, limit: int) -> list[PlacementRecord]:
+    async def list_recent(
+        self, kind: TaskKind | None, limit: int, projects: ProjectFilter = None
+    ) -> list[PlacementRecord]:
         """Read the newest decisions."""
-        return await self._database.read(lambda c: [*select_rows(c, _RECENT, {"limit": limit}, kind=kind).scalars()])
+        query = _RECENT if projects is None else _RECENT_IN_PROJECTS
+        page = {"limit": limit, "projects": sorted(projects or ())}
+        return await self._database.read(lambda c: [*select_rows(c, query, page, kind=kind).scalars()])
 
 
 def save_decision(connection: Connection, task: Task, decision: PlacementDecision) -> None:

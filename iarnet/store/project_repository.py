@@ -4,7 +4,7 @@ from collections.abc import Collection
 from datetime import datetime
 from typing import Protocol
 
-from iarnet.models.access import Principal, Resource, RoleBinding, SubjectKind
+from iarnet.models.access import Principal, Resource, ResourceKind, RoleBinding, SubjectKind
 from iarnet.models.project import Project, ProjectFilter
 
 
@@ -35,17 +35,6 @@ class ProjectRepository(Protocol):
             Conflict: It is the default project, or still holds something.
         """
 
-    async def claim_app_name(self, app: str, project: str, take_from: ProjectFilter = frozenset()) -> None:
-        """Assign an application name to a project, unless the project already has it.
-
-        A name leaves another project only if that project is in `take_from`, and nothing but history remains under
-        the name. That history is deleted.
-
-        Raises:
-            AlreadyExists: Another project uses the name.
-            NotFound: The project does not exist.
-        """
-
     async def find_claim_time(self, app: str) -> datetime | None:
         """Return when a name passed to its project from another one, or None if it never did."""
         ...
@@ -56,6 +45,10 @@ class ProjectRepository(Protocol):
 
     async def find_project(self, resource: Resource) -> str | None:
         """Return the project of an existing resource whose kind is in `OWNED_KINDS`, and otherwise None."""
+        ...
+
+    async def find_projects(self, kind: ResourceKind, names: Collection[str]) -> dict[str, str]:
+        """Return the project of each of the named resources that exists. See `find_project`."""
         ...
 
 

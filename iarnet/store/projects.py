@@ -1,5 +1,6 @@
 """SQL storage of projects."""
 
+from collections.abc import Collection
 from datetime import datetime
 from typing import Any
 
@@ -11,7 +12,7 @@ from iarnet.models.project import DEFAULT_PROJECT, Project, ProjectFilter, proje
 from iarnet.models.task_template import build_template_key
 from iarnet.secrets.base import REGISTRY_SECRET_PREFIX, qualify_secret_name
 from iarnet.store import tables
-from iarnet.store.app_names import claim_app_name, filter_by_project, is_name_in_use, release_app_name
+from iarnet.store.app_names import filter_by_project, is_name_in_use, release_app_name
 from iarnet.store.base import Clock
 from iarnet.store.database import Database
 from iarnet.store.metering import retire_project_usage
@@ -90,11 +91,6 @@ class SqlProjectRepository:
         """Check that the project is empty and delete it, in one serializable transaction."""
         await self._database.write_serializable(lambda connection: _delete(connection, name))
 
-    async def claim_app_name(self, app: str, project: str, take_from: ProjectFilter = frozenset()) -> None:
-        """Assign the name in a serializable transaction."""
-        now = self._clock()
-        await self._database.write_serializable(lambda c: claim_app_name(c, app, project, now, take_from))
-
     async def find_claim_time(self, app: str) -> datetime | None:
         """Read the name's `claimed_at`."""
         return await self._database.read(lambda connection: select_rows(connection, _CLAIM_TIMES, name=app).scalar())
@@ -106,11 +102,18 @@ class SqlProjectRepository:
 
     async def find_project(self, resource: Resource) -> str | None:
         """Look up the resource by its key."""
-        # PostgreSQL rejects NUL in a parameter, and no key contains one.
-        if "\0" in resource.name:
-            return None
-        query = _PROJECT_QUERIES[resource.kind]
-        return await self._database.read(lambda connection: connection.scalar(query, {"key": resource.name}))
+        return await self._database.read(lambda connection: _find_project(connection, resource.kind, resource.name))
+
+    async def find_projects(self, kind: ResourceKind, names: Collection[str]) -> dict[str, str]:
+        """Look up the resources in one transaction."""
+        return await self._database.read(
+            lambda c: {name: project for name in names if (project := _find_project(c, kind, name))}
+        )
+
+
+def _find_project(connection: Connection, kind: ResourceKind, name: str) -> str | None:
+    # PostgreSQL rejects NUL in a parameter, and no key contains one.
+    return None if "\0" in name else connection.scalar(_PROJECT_QUERIES[kind], {"key": name})
 
 
 def _read(connection: Connection, name: str) -> Project:

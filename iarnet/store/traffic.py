@@ -10,6 +10,7 @@ from iarnet.errors import AlreadyExists, NotFound
 from iarnet.models.app_traffic import AppMesh, AppTraffic, BorrowedTraffic, select_traffic
 from iarnet.models.traffic import Endpoint, EndpointState, Route, Service
 from iarnet.store import tables
+from iarnet.store.app_names import describe_holder
 from iarnet.store.database import Database
 from iarnet.store.statements import delete_rows, select_rows, upsert_row
 
@@ -176,7 +177,8 @@ def _put_endpoint(connection: Connection, endpoint: Endpoint) -> None:
 
 def _put_route(connection: Connection, route: Route) -> None:
     holder = select_rows(connection, _ROUTE_HOLDER, id=route.id).scalar()
-    if holder not in (None, route.app):
+    if holder and holder != route.app:
+        holder = describe_holder(connection, holder, route.app)
         raise AlreadyExists(
             f"The route ID {route.id} is already used by {holder}.", where=route.id, hint="Choose another ID."
         )

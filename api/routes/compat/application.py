@@ -7,7 +7,7 @@ from pydantic import Field
 
 from api.deps import ContextDep, RunsDep, StarterDep
 from api.errors import error_responses
-from api.permissions import require
+from api.permissions import VisibleProjectsDep, require
 from api.routes.app_analysis import load_latest_analysis
 from api.routes.apps import create_and_import_app, start_app_deletion
 from api.routes.logs import read_log_tail
@@ -49,9 +49,10 @@ class DeployComponentsBody(Value):
     responses=error_responses(),
     dependencies=[require("app.read", "app")],
 )
-async def list_apps(context: ContextDep) -> compat.CompatAppList:
+async def list_apps(context: ContextDep, projects: VisibleProjectsDep) -> compat.CompatAppList:
     """Return a summary of every application."""
-    return compat.CompatAppList(applications=[compat.to_compat_app(v) for v in await load_app_views(context.store)])
+    views = await load_app_views(context.store, await context.store.apps.list(projects))
+    return compat.CompatAppList(applications=[compat.to_compat_app(view) for view in views])
 
 
 @router.post(
@@ -68,7 +69,13 @@ async def create_app(
     """Create an application and start importing its repository."""
     git = await resolve_git_source(scope, body.git_url, body.branch)
     app, run = await create_and_import_app(
-        context.store, starter, derive_name(body.name, body.git_url), git, body.name
+        context.store,
+        starter,
+        derive_name(body.name, body.git_url),
+        git,
+        body.name,
+        principal=scope.principal,
+        project=scope.project,
     )
     response.headers["Location"] = f"/application/apps/{app.name}"
     summary = compat.to_compat_app(await load_app_view(context, app.name))

@@ -6,12 +6,13 @@ from fastapi import APIRouter, Response
 
 from api.deps import ContextDep, StarterDep
 from api.errors import error_responses
-from api.permissions import require
+from api.permissions import AccessDep, PrincipalDep, VisibleProjectsDep, require
 from api.routes.changes import deploy_app, start_app
 from api.runs.starter import RunAccepted
 from api.schemas.compat_application import Application, to_application
-from api.views.apps import load_app_records, load_records_of_apps
+from api.views.apps import AppRecords, load_app_records, load_records_of_apps
 from iarnet.errors import ChangeInProgress, NotFound, PrerequisiteMissing
+from iarnet.models.access import Principal
 from iarnet.models.base import AppName, Value
 
 router = APIRouter(prefix="/api", tags=["compat"])
@@ -37,11 +38,12 @@ class CompatDeployAccepted(RunAccepted):
     responses=error_responses(),
     dependencies=[require("app.read", "app")],
 )
-async def list_applications(context: ContextDep) -> list[Application]:
+async def list_applications(
+    context: ContextDep, principal: PrincipalDep, projects: VisibleProjectsDep
+) -> list[Application]:
     """Return every application with its configuration and status."""
-    return [
-        to_application(each) for each in await load_records_of_apps(context.store, await context.store.apps.list())
-    ]
+    apps = await context.store.apps.list(projects)
+    return [_describe(each, principal) for each in await load_records_of_apps(context.store, apps)]
 
 
 @router.get(
@@ -51,9 +53,9 @@ async def list_applications(context: ContextDep) -> list[Application]:
     responses=error_responses(NotFound),
     dependencies=[require("app.read", "app")],
 )
-async def get_application(app: AppName, context: ContextDep) -> Application:
+async def get_application(app: AppName, context: ContextDep, principal: PrincipalDep) -> Application:
     """Return an application's configuration and status."""
-    return to_application(await load_app_records(context.store, await context.store.apps.get(app)))
+    return _describe(await load_app_records(context.store, await context.store.apps.get(app)), principal)
 
 
 @router.post(
@@ -65,10 +67,18 @@ async def get_application(app: AppName, context: ContextDep) -> Application:
     dependencies=[require("app.deploy", "app")],
 )
 async def run_application(
-    body: CompatDeployBody, context: ContextDep, starter: StarterDep, response: Response
+    body: CompatDeployBody, context: ContextDep, access: AccessDep, starter: StarterDep, response: Response
 ) -> CompatDeployAccepted:
     """Start a stopped application at its last revision, or deploy the latest commit of any other."""
+    await access.authorize("app", body.id)
     app = await context.store.apps.get(body.id)
     start = start_app if app.status == "stopped" and app.revision else deploy_app
     run = await start(app.name, context, starter, response)
     return CompatDeployAccepted(id=app.name, **run.model_dump())
+
+
+def _describe(records: AppRecords, principal: Principal) -> Application:
+    application = to_application(records)
+    if principal.is_allowed("app.configure", records.app.project):
+        return application
+    return application.model_copy(update={"command": None, "env": {}, "healthCheck": None})

@@ -6,7 +6,7 @@ from fastapi import APIRouter, Query
 
 from api.deps import ContextDep
 from api.errors import error_responses
-from api.permissions import require
+from api.permissions import VisibleProjectsDep, require
 from api.views.app_status import ApplicationStatus, load_app_statuses
 
 router = APIRouter(tags=["compat"])
@@ -22,10 +22,11 @@ router = APIRouter(tags=["compat"])
 )
 async def list_app_statuses(
     context: ContextDep,
+    projects: VisibleProjectsDep,
     logs: Annotated[int, Query(ge=0, le=50, description="The number of recent events for each application.")] = 5,
 ) -> list[ApplicationStatus]:
     """Return the status, uptime, usage and health of every application, as last recorded.
 
     Volumes are measured in the background, at most every 5 minutes. Storage is absent until that has finished.
     """
-    return await load_app_statuses(context, events_per_app=logs)
+    return await load_app_statuses(context, events_per_app=logs, projects=projects)

@@ -33,6 +33,7 @@ from iarnet.cli.variables import (
     parse_variable_options,
 )
 from iarnet.errors import InvalidInput
+from iarnet.models.project import DEFAULT_PROJECT
 
 TRAFFIC_COLUMNS = ("requests", "errors", "mean", "p95")
 _STATUS_LOG_LINES = 8
@@ -100,9 +101,12 @@ def list_apps(
     )
     if session.output.json:
         return session.output.print_json(found)
+    # A single user has one project, and need not be shown it.
+    has_projects = any(a["project"] != DEFAULT_PROJECT for a in found["apps"])
     rows = [
         (
             a["name"],
+            *([a["project"]] if has_projects else []),
             colorize_status(a["status"]),
             f"r{a['revision']}",
             _format_last_deployment(a),
@@ -115,7 +119,8 @@ def list_apps(
         return session.output.print_text("No applications match.")
     if not rows:
         return session.output.print_text("No applications. Deploy one with `iarnet deploy URL`.")
-    session.output.print_table(("app", "status", "revision", "last deployment", "address", "repository"), rows)
+    columns = ("status", "revision", "last deployment", "address", "repository")
+    session.output.print_table(("app", *(["project"] if has_projects else []), *columns), rows)
     if limit or offset:
         session.output.print_text(f"{offset + 1}-{offset + len(rows)} of {found['total']}", style="dim")
     return None
@@ -211,7 +216,7 @@ def _print_status_header(session: CliSession, found: dict[str, Any]) -> None:
     session.output.out.print(
         Text.assemble(
             (found["name"], "bold"),
-            "  ",
+            "  " if found["project"] == DEFAULT_PROJECT else f"  project: {found['project']}  ",
             colorize_status(found["status"]),
             f"  r{found['revision']}  " if found["revision"] else "  ",
         )

@@ -5,6 +5,7 @@ import socket
 from typing import Any
 
 from iarnet.docker_engine.client import DockerEngineClient
+from iarnet.models.workload import is_task_app
 from iarnet.providers.docker.container_spec import APP_LABEL, COMPONENT_LABEL
 
 _WILDCARD_ADDRESS = "0.0.0.0"
@@ -43,11 +44,11 @@ class HostPortChecker:
         """
         return not self._engine.connection.local or _try_bind(_UNASSIGNED_ADDRESS, port, protocol, shared=True)
 
-    async def describe_user(self, ports: list[int]) -> str:
-        """Return a description of what uses one of the ports, for an error message."""
+    async def describe_user(self, ports: list[int], app: str) -> str:
+        """Return a description of what uses one of the ports, for an error message of `app`."""
         for port in ports:
             for container in await self._containers_publishing(port, "tcp", "udp"):
-                return _describe_container(container)
+                return _describe_container(container, app)
         return "another process on the host"
 
     async def _containers_publishing(self, port: int, *protocols: str) -> list[dict[str, Any]]:
@@ -93,9 +94,12 @@ async def _accepts_connection(host: str, port: int) -> bool:
     return True
 
 
-def _describe_container(container: dict[str, Any]) -> str:
+def _describe_container(container: dict[str, Any], app: str) -> str:
     name = container["Names"][0].lstrip("/")
     labels = container["Labels"]
     if APP_LABEL not in labels:
         return f"container {name}"
+    # A provider does not know projects, and the tasks of all projects share one application.
+    if labels[APP_LABEL] != app or is_task_app(app):
+        return "another application or task"
     return f"{labels[COMPONENT_LABEL]} of {labels[APP_LABEL]} ({name})"

@@ -605,8 +605,9 @@ class DockerProvider:
 
     async def _port_conflict_error(self, spec: InstanceSpec, port: int) -> PortTaken:
         ports = [port] if port else [p.host_port for p in spec.ports if p.host_port]
+        holder = await self._ports.describe_user(ports, spec.app)
         return PortTaken(
-            f"Host port {', '.join(map(str, ports))} is in use by {await self._ports.describe_user(ports)}.",
+            f"Host port {', '.join(map(str, ports))} is in use by {holder}.",
             where=self.info.id,
             component=spec.component,
             hint=f"Free the port, or choose another one with `--set {spec.component}.publish=auto`.",
