@@ -9,7 +9,7 @@ from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from api.audit import SCOPE_KEY, RequestAudit, describe_operation, get_request_audit
 from api.context import ApiContext
-from iarnet.errors import IarnetError, TooManyRequests
+from iarnet.errors import IarnetError, TooManyRequests, Unauthorized
 from iarnet.models.access import PROJECT_ACTIONS, Principal
 
 _DENIAL_STATUSES = (401, 403, 429)
@@ -63,9 +63,9 @@ def admit_request(request: HTTPConnection, outcome: Principal | IarnetError) -> 
     """Note the result of authentication in the request's record, and return it unless a rate limit is exceeded."""
     audit, limiter = get_request_audit(request), request.app.state.context.rate_limiter
     try:
-        if not isinstance(outcome, Principal):
+        if isinstance(outcome, Unauthorized):
             limiter.admit_failed_authentication(audit.source)
-        elif request.scope["path"] != _HEALTH_PATH:
+        elif isinstance(outcome, Principal) and request.scope["path"] != _HEALTH_PATH:
             audit.actor = outcome.name
             limiter.admit_request(outcome, audit.source)
     except TooManyRequests as error:

@@ -30,11 +30,15 @@ class BoundInput:
 
 
 class InputClaim(Value):
-    """A request to use an input. An `expired` input is granted only to the `holder` that already has it."""
+    """A request to use an input. An `expired` input is granted only to the `holder` that already has it.
+
+    `operator_use` is `start`, `signal NAME` or `update NAME` for an input from the codec server, and otherwise empty.
+    """
 
     input_id: str
     holder: str
     expired: bool
+    operator_use: str = ""
 
     @property
     def receipt(self) -> str:

@@ -28,6 +28,7 @@ from iarnet.store.tables import audit_queue, audit_records
 
 _EPOCH, _MICROSECOND = datetime(1970, 1, 1, tzinfo=UTC), timedelta(microseconds=1)
 _SEAL_LOCK_ID = int.from_bytes(b"iaraudit")
+_MAX_COLUMN_LENGTH = 300
 _UNREADABLE = AuditEntry(time=_EPOCH, actor=UNKNOWN_ACTOR, action="audit.unreadable", outcome="unknown")
 
 _queue, _record = audit_queue.c, audit_records.c
@@ -134,9 +135,12 @@ def _select_matching(filter: AuditFilter) -> Select[Any]:
 
 def _parse_entry(text: str) -> AuditEntry:
     try:
-        return AuditEntry.model_validate_json(text, extra="ignore")
+        entry = AuditEntry.model_validate_json(text, extra="ignore")
     except ValueError:
         return _UNREADABLE
+    # PostgreSQL rejects NUL characters and long index keys, so one such entry would stop the log.
+    texts = {name: value.replace("\0", "?")[:_MAX_COLUMN_LENGTH] for name, value in entry if isinstance(value, str)}
+    return entry.model_copy(update=texts)
 
 
 def _record_to_row(record: AuditRecord) -> dict[str, Any]:

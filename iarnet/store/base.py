@@ -14,6 +14,7 @@ from iarnet.models.analysis import Analysis
 from iarnet.models.app import App, AppEvent, AppOverrides, AppStatus, Revision
 from iarnet.models.app_details import AppDetails
 from iarnet.models.app_traffic import AppMesh, AppTraffic, BorrowedTraffic
+from iarnet.models.audit import AuditEntry
 from iarnet.models.change_notice import ChangeBatch
 from iarnet.models.control import AppState, ControlEntry
 from iarnet.models.deployment import Deployment, DeploymentFailure, DeploymentProgress, DeploymentStatus
@@ -753,8 +754,8 @@ class SecretRepository(Protocol):
 class InputClaimRepository(Protocol):
     """Storage of the workflow inputs that have been used, and of the run that used each."""
 
-    async def claim(self, input_id: str, holder: str) -> str | None:
-        """Return the input's holder. The first call stores `holder`."""
+    async def claim(self, input_id: str, holder: str, entry: AuditEntry | None = None) -> str | None:
+        """Return the input's holder. The first call stores `holder`, and queues `entry` for the audit log."""
         ...
 
     async def get_holder(self, input_id: str) -> str | None:

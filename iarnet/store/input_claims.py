@@ -2,6 +2,8 @@
 
 from sqlalchemy import Connection, select
 
+from iarnet.models.audit import AuditEntry
+from iarnet.store.audit import enqueue_audit_entries
 from iarnet.store.database import Database
 from iarnet.store.statements import insert_if_absent
 from iarnet.store.tables import input_claims
@@ -13,16 +15,18 @@ class SqlInputClaimRepository:
     def __init__(self, database: Database) -> None:
         self._database = database
 
-    async def claim(self, input_id: str, holder: str) -> str | None:
+    async def claim(self, input_id: str, holder: str, entry: AuditEntry | None = None) -> str | None:
         """Insert the claim unless the input has one, and return the stored holder."""
-        return await self._database.write(lambda connection: _claim(connection, input_id, holder))
+        return await self._database.write(lambda connection: _claim(connection, input_id, holder, entry))
 
     async def get_holder(self, input_id: str) -> str | None:
         """Return the input's holder, or None if it is unclaimed."""
         return await self._database.read(lambda connection: _get_holder(connection, input_id))
 
 
-def _claim(connection: Connection, input_id: str, holder: str) -> str | None:
+def _claim(connection: Connection, input_id: str, holder: str, entry: AuditEntry | None) -> str | None:
+    if entry and _get_holder(connection, input_id) is None:
+        enqueue_audit_entries(connection, [entry])
     insert_if_absent(connection, input_claims, {"input_id": input_id, "holder": holder})
     return _get_holder(connection, input_id)
 

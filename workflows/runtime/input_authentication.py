@@ -91,7 +91,7 @@ class AuthenticatingWorkflowInbound(WorkflowInboundInterceptor):
         """Run the update, or fail it with `Unauthorized`."""
         values = _unbind_request(input.args, "update", input.update)
         self._mark_seen(input.args[0])
-        await _claim_message(input.args[0])
+        await _claim_message(input.args[0], f"update {input.update}")
         return await super().handle_update_handler(dataclasses.replace(input, args=values))
 
     async def handle_query(self, input: HandleQueryInput) -> Any:
@@ -103,7 +103,7 @@ class AuthenticatingWorkflowInbound(WorkflowInboundInterceptor):
         first: BoundInput = input.args[0]
         self._mark_seen(first)
         if is_operator_input(input.args):
-            await _claim_message(first)
+            await _claim_message(first, f"signal {input.signal}")
             return values
         # A node's signals are not claimed: waiting for the store would reorder them, or lose them when the run ends.
         # They may also be delivered long after they were sent, so only those that predate the run have expired.
@@ -130,7 +130,7 @@ async def _authenticate_start(arguments: Sequence[Any]) -> list[Any]:
     info = workflow.info()
     values = _unbind_request(arguments, "start", info.workflow_type)
     # The start time is the server's, so a run is not rejected because a worker picks it up late.
-    await shield_from_cancel(_claim(arguments[0], info.first_execution_run_id, info.workflow_start_time))
+    await shield_from_cancel(_claim(arguments[0], "start", info.first_execution_run_id, info.workflow_start_time))
     if is_cancel_requested() and (task := asyncio.current_task()):
         task.cancel()  # delivered at the workflow's own first `await`
     return values
@@ -143,14 +143,19 @@ def _unbind_request(arguments: Sequence[Any], kind: str, name: str) -> list[Any]
     return values
 
 
-async def _claim_message(argument: BoundInput) -> None:
+async def _claim_message(argument: BoundInput, use: str) -> None:
     info = workflow.info()
     # This identifies the run like its ID does, but is the same after a reset.
-    await _claim(argument, f"{info.first_execution_run_id}/{info.continued_run_id or ''}", workflow.now())
+    await _claim(argument, use, f"{info.first_execution_run_id}/{info.continued_run_id or ''}", workflow.now())
 
 
-async def _claim(argument: BoundInput, holder: str, used_at: datetime) -> None:
-    claim = InputClaim(input_id=argument.id, holder=holder, expired=_is_expired(argument, used_at))
+async def _claim(argument: BoundInput, use: str, holder: str, used_at: datetime) -> None:
+    claim = InputClaim(
+        input_id=argument.id,
+        holder=holder,
+        expired=_is_expired(argument, used_at),
+        operator_use=use if is_operator_input([argument]) else "",
+    )
     receipt = await workflow.execute_local_activity_method(
         InputClaimActivities.claim_input, claim, summary="authenticate input", **LOCAL_ACTIVITY_OPTIONS
     )
