@@ -44,9 +44,11 @@ from iarnet.cli.commands import (
     task_templates,
     tasks,
     temporal,
+    tokens,
     top,
     traffic,
     usage,
+    users,
     volumes,
     why,
 )
@@ -58,7 +60,7 @@ HELP_SECTIONS = {
     "Inspect": ("apps", "status", "usage", "costs", "top", "logs", "events", "audit", "why", "simulate", "replay"),
     "Traffic": ("domains", "routes", "endpoints", "ca"),
     "Sign in": ("login", "logout", "whoami", "context"),
-    "Access": ("projects",),
+    "Access": ("projects", "users", "tokens"),
     "Node and providers": (
         "up",
         "api",
@@ -132,6 +134,8 @@ COMMANDS: dict[str, Command] = {
         "List and describe applications.",
         {"ls": apps.list_apps, "edit": app_details.edit_app, "diff": app_details.diff_revisions},
     ),
+    "users": Group("List and manage users.", users.COMMANDS),
+    "tokens": Group("List and manage API tokens.", tokens.COMMANDS),
     "routes": Group(
         "List and manage traffic routes.",
         {"ls": traffic.list_routes, "add": traffic.add_route, "rm": traffic.remove_route},

@@ -1,0 +1,103 @@
+"""The `tokens` commands: API tokens, and the key that signs access tokens."""
+
+from typing import Annotated, Any
+
+import typer
+
+from iarnet.cli.session import get_session
+from iarnet.errors import InvalidInput
+from iarnet.models.quantity import parse_duration
+
+
+def list_tokens(
+    ctx: typer.Context,
+    all_users: Annotated[bool, typer.Option("--all-users", help="Include the tokens of other users.")] = False,
+) -> None:
+    """List your API tokens."""
+    session = get_session(ctx)
+    found = session.client.get("tokens", all_users=all_users)
+    if session.output.json or not found["tokens"]:
+        others = "" if all_users else " --all-users includes those of other users."
+        session.output.print_result(found, f"No API tokens.{others}")
+    else:
+        columns = ("ID", "USER", "DESCRIPTION", "PROJECTS", "LIMITED TO", "EXPIRES")
+        session.output.print_table(columns, map(_format_token, found["tokens"]))
+
+
+def create_token(
+    ctx: typer.Context,
+    description: Annotated[str, typer.Argument(metavar="DESCRIPTION", help="Its purpose.", show_default=False)],
+    role: Annotated[
+        str | None, typer.Option("--role", metavar="ROLE", help="Allow only this role's actions.")
+    ] = None,
+    actions: Annotated[
+        list[str] | None, typer.Option("--action", metavar="NAME", help="Allow this action. Repeatable.")
+    ] = None,
+    all_projects: Annotated[bool, typer.Option("--all-projects", help="Do not limit it to one project.")] = False,
+    expires_in: Annotated[str, typer.Option(metavar="DURATION", help="Its lifetime, up to 366d.")] = "30d",
+    user: Annotated[str | None, typer.Option(metavar="NAME", help="Its owner. Defaults to you.")] = None,
+) -> None:
+    """Create an API token, and print it once.
+
+    It is limited to the selected project, and never has more permissions than its owner. Without --role and --action,
+    it has all of them.
+    """
+    session = get_session(ctx)
+    project = None if all_projects else session.client.project
+    if (all_projects and session.project) or not (all_projects or project):
+        hint = "Pass either --project NAME or --all-projects."
+        raise InvalidInput("The token's projects are not clear.", where="--project", hint=hint)
+    try:
+        lifetime_s = round(parse_duration(expires_in))
+    except ValueError as error:
+        raise InvalidInput(f"--expires-in {error}.", where="--expires-in", hint="For example, use 90d.") from None
+    scope = {"projects": [project] if project else None, "role": role, "actions": actions or []}
+    body = {"description": description, "scope": scope, "lifetime_s": lifetime_s, "user": user}
+    created = session.client.post("tokens", body=body)
+    if session.output.json:
+        return session.output.print_json(created)
+    # Only the token goes to standard output, unwrapped, so that a script can capture it.
+    typer.echo(created["token"])
+    return session.output.print_note(f"Store it now: it is not shown again. It expires at {_format_expiry(created)}.")
+
+
+def revoke_token(
+    ctx: typer.Context,
+    token_id: Annotated[str, typer.Argument(metavar="ID", help="From `iarnet tokens ls`.", show_default=False)],
+) -> None:
+    """Revoke an API token."""
+    session = get_session(ctx)
+    # A leaked token can be given as it is. Its secret part stays out of the URL.
+    token_id = token_id.removeprefix("iarnet_api_").partition("_")[0]
+    session.client.delete("tokens", token_id)
+    session.output.print_result({"id": token_id, "revoked": True}, f"Revoked the token {token_id}.")
+
+
+def rotate_key(
+    ctx: typer.Context,
+    revoke: Annotated[bool, typer.Option("--revoke", help="Refuse the tokens of earlier keys at once.")] = False,
+) -> None:
+    """Sign access tokens with a new key.
+
+    Users stay signed in, and API tokens are not affected.
+    """
+    session = get_session(ctx)
+    key = session.client.post("signing-keys", "rotate", body={"revoke": revoke})
+    earlier = "are revoked" if revoke else "verify until their tokens expire"
+    session.output.print_result(key, f"The signing key is now {key['id']}. Earlier keys {earlier}.")
+
+
+COMMANDS = {"ls": list_tokens, "create": create_token, "revoke": revoke_token, "rotate-key": rotate_key}
+
+
+def _format_token(token: dict[str, Any]) -> tuple[str, ...]:
+    scope = token["scope"]
+    projects, limits = (
+        ", ".join(scope["projects"] or ["all"]),
+        ", ".join(filter(None, (scope["role"], *scope["actions"]))),
+    )
+    return token["id"], token["user"], token["description"], projects, limits or "-", _format_expiry(token)
+
+
+def _format_expiry(token: dict[str, Any]) -> str:
+    return f"{token['expires_at'][:16].replace('T', ' ')} UTC"
