@@ -17,6 +17,7 @@ from paths import Stopwatch, cache_directory, exclusive_lock, print_progress, ru
 
 ROOT = Path(__file__).resolve().parent.parent
 WEB = ROOT / "web"
+OIDC_PROVIDER = ROOT / "tests" / "oidc_provider"
 OUTPUT = ROOT / "api" / "console" / "static"
 SCHEMA = WEB / "src" / "api" / "schema.d.ts"
 MINIMUM_NODE_VERSION = (20, 19)
@@ -31,6 +32,7 @@ def main() -> None:
     commands = {
         "build": build_console,
         "install": install_packages,
+        "oidc-provider": install_oidc_provider,
         "check": functools.partial(run_script, "check"),
         "test": functools.partial(run_script, "test"),
         "types": generate_types,
@@ -55,15 +57,21 @@ def build_console() -> None:
     print_progress(f"web     {OUTPUT.relative_to(ROOT)} ({watch})")
 
 
-def install_packages() -> None:
+def install_packages(directory: Path = WEB) -> None:
     """Install the packages of `package-lock.json`, unless exactly those are installed."""
     with exclusive_lock(f"{LOCK}-install"):
-        if _has_locked_packages():
+        if _has_locked_packages(directory):
             return
         watch = Stopwatch()
-        install = ["npm", "--prefix", str(WEB), "ci", "--include=dev", "--ignore-scripts", "--prefer-offline"]
+        install = ["npm", "--prefix", str(directory), "ci", "--include=dev", "--ignore-scripts", "--prefer-offline"]
         run_logged("npm", install, timeout=STEP_SECONDS, env={"PATH": ensure_node()})
-    print_progress(f"npm     {WEB.name}/node_modules ({watch})")
+    print_progress(f"npm     {directory.relative_to(ROOT)}/node_modules ({watch})")
+
+
+def install_oidc_provider() -> None:
+    """Install the OpenID Connect provider that the tests sign in with, and print the path of Node.js."""
+    install_packages(OIDC_PROVIDER)
+    print(shutil.which("node", path=ensure_node()))
 
 
 def generate_types(target: Path = SCHEMA) -> None:
@@ -146,13 +154,13 @@ def _save_build(fingerprint: str) -> None:
             shutil.rmtree(old)
 
 
-def _has_locked_packages() -> bool:
+def _has_locked_packages(directory: Path) -> bool:
     """Compare the lock with npm's record of what it installed. Optional packages may be for other platforms."""
-    record = WEB / "node_modules" / ".package-lock.json"
+    record = directory / "node_modules" / ".package-lock.json"
     if not record.exists():
         return False
     installed = json.loads(record.read_text())["packages"]
-    locked = json.loads((WEB / "package-lock.json").read_text())["packages"]
+    locked = json.loads((directory / "package-lock.json").read_text())["packages"]
     required = {name for name, package in locked.items() if name and not package.get("optional")}
     return all(
         installed.get(name, {}).get("version") == locked.get(name, {}).get("version")

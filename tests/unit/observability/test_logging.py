@@ -92,6 +92,15 @@ def test_masks_api_token(tmp_path):
     assert [line["event"] for line in lines(file)] == ["invalid header: Bearer ***"]
 
 
+def test_masks_the_secret_part_of_user_tokens(tmp_path):
+    file = tmp_path / "node.log"
+    node_logging.configure_logging(LoggingSettings(output=str(file)))
+    prefixes = ["iarnet_api_0123456789abcdef_", "iarnet_refresh_0123456789abcdef_", "eyJhbGciOiJIUzI1NiJ9.e30."]
+    for prefix in prefixes:
+        structlog.get_logger().info("request", path=f"/tokens/{prefix}c2Vj-cm_V0")
+    assert [line["path"] for line in lines(file)] == [f"/tokens/{prefix}***" for prefix in prefixes]
+
+
 def test_log_file_needs_no_extension(tmp_path):
     node_logging.configure_logging(LoggingSettings(output=str(tmp_path / "log")))
     structlog.get_logger().info("ready")

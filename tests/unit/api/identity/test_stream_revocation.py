@@ -8,6 +8,7 @@ from contextlib import asynccontextmanager
 import grpc
 import httpx
 import pytest
+from fastapi import FastAPI
 from grpc_health.v1 import health_pb2, health_pb2_grpc
 from grpc_reflection.v1alpha import reflection_pb2, reflection_pb2_grpc
 from websockets.asyncio.client import connect
@@ -15,6 +16,8 @@ from websockets.exceptions import ConnectionClosedError
 
 from api.context import ApiContext
 from api.rpc.server import create_grpc_server
+from api.runs.status import WorkflowRunMonitor
+from api.streaming.change_feed import ChangeFeed
 from iarnet.errors import StoreUnavailable
 from iarnet.models.app import AppEvent
 from tests.unit.api.identity.conftest import Clock, is_accepted
@@ -100,13 +103,21 @@ async def test_stream_outlives_its_access_token_but_not_its_session(
 
 
 async def test_websocket_of_an_api_token_ends(
-    api_url: str, api: httpx.AsyncClient, context: ApiContext, token: str
+    app: FastAPI,
+    api_url: str,
+    api: httpx.AsyncClient,
+    context: ApiContext,
+    token: str,
+    monkeypatch: pytest.MonkeyPatch,
 ) -> None:
+    # The cached application's own feed watches the store of an earlier test.
+    feed = ChangeFeed(context.store, WorkflowRunMonitor(client=context.temporal, store=context.store))
+    monkeypatch.setattr(app.state, "change_feed", feed)
     body = {"description": "ci", "scope": {"projects": None}}
     created = (await api.post("/api/v1/tokens", json=body, headers=bearer(token))).json()
     url = f"{api_url.replace('http', 'ws')}/api/v1/changes"
     async with connect(url, additional_headers=bearer(created["token"]), proxy=None, open_timeout=60) as socket:
-        await socket.recv()
+        await asyncio.wait_for(socket.recv(), DEADLINE_S)
         await api.delete(f"/api/v1/tokens/{created['id']}", headers=bearer(token))
         with pytest.raises(ConnectionClosedError):
             async with asyncio.timeout(DEADLINE_S):
