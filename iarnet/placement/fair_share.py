@@ -111,12 +111,14 @@ class QuotaGate:
         for kind in quota.list_undeclared(estimate_task_lease(members[0])):
             return f"{waiting} {KIND_NAMES[kind]}: it requests no amount, and so cannot start while that is limited."
         needed, used = _measure(members), self._used[project]
-        for kind in (each for each in self._awaited[project] if getattr(needed, each)):
-            return f"{waiting} {KIND_NAMES[kind]}, behind the project's work that is ahead of it in the queue."
-        if not (short := self._list_short(project, used, needed)):
-            return ""
-        if not self._list_short(project, self._lasting[project], needed):
+        taken = [kind for kind in self._awaited[project] if getattr(needed, kind)]
+        short = self._list_short(project, used, needed)
+        if short and not self._list_short(project, self._lasting[project], needed):
             self._awaited[project] |= dict.fromkeys(short)
+        if taken:
+            return f"{waiting} {KIND_NAMES[taken[0]]}, behind the project's work that is ahead of it in the queue."
+        if not short:
+            return ""
         in_use, requested, limit = (format_amount(short[0], getattr(x, short[0])) for x in (used, needed, quota))
         return f"{waiting} {KIND_NAMES[short[0]]}: {in_use} in use, {requested} requested, and the limit is {limit}."
 
