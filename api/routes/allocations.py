@@ -18,7 +18,7 @@ from api.schemas.allocations import (
     ResourceRequest,
     describe_allocation,
 )
-from iarnet.errors import AlreadyExists, Conflict, InsufficientCapacity, NotFound, ProviderUnavailable
+from iarnet.errors import AlreadyExists, Conflict, InsufficientCapacity, NotFound, ProviderUnavailable, QuotaExceeded
 from iarnet.models.allocation import AllocationTerms
 from iarnet.models.task import ACTIVE_STATES, WAITING_STATES, Task, TaskId
 
@@ -40,7 +40,7 @@ _EXAMPLE = {
     operation_id="requestAllocation",
     summary="Request an allocation",
     status_code=202,
-    responses=error_responses(NotFound, AlreadyExists, Conflict, InsufficientCapacity),
+    responses=error_responses(NotFound, AlreadyExists, Conflict, InsufficientCapacity, QuotaExceeded),
     dependencies=[require("task.run", "task")],
 )
 async def request_allocation(

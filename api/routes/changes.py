@@ -32,6 +32,7 @@ from iarnet.errors import (
     NotFound,
     NothingToRun,
     PrerequisiteMissing,
+    QuotaExceeded,
     StopUnconfirmed,
     VolumeUnavailable,
 )
@@ -69,6 +70,7 @@ class RetryAccepted(RunAccepted):
         NothingToRun,
         MissingVariable,
         InsufficientCapacity,
+        QuotaExceeded,
         VolumeUnavailable,
         StopUnconfirmed,
         PrerequisiteMissing,

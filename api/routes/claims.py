@@ -7,7 +7,7 @@ from fastapi import APIRouter, Body, Depends, Query
 from api.errors import error_responses
 from api.permissions import PrincipalDep, ProjectDep, VisibleProjectsDep, require
 from api.routes.tasks import TasksDep
-from iarnet.errors import AlreadyExists, Conflict, InsufficientCapacity, NotFound, PortTaken
+from iarnet.errors import AlreadyExists, Conflict, InsufficientCapacity, NotFound, PortTaken, QuotaExceeded
 from iarnet.models.base import Value
 from iarnet.models.claim import Claim, ClaimSubmission
 from iarnet.models.task import TaskId
@@ -46,7 +46,7 @@ ClaimsDep = Annotated[ClaimService, Depends(_get_claim_service)]
     operation_id="createClaim",
     summary="Create a claim",
     status_code=202,
-    responses=error_responses(NotFound, AlreadyExists, InsufficientCapacity, PortTaken),
+    responses=error_responses(NotFound, AlreadyExists, InsufficientCapacity, QuotaExceeded, PortTaken),
     dependencies=[require("task.run", "task")],
 )
 async def create_claim(

@@ -13,7 +13,15 @@ from api.errors import error_responses
 from api.permissions import PrincipalDep, ProjectDep, VisibleProjectsDep, require
 from api.schemas.requests import PlainText
 from api.streaming.sse import sse_openapi_responses, sse_response
-from iarnet.errors import AlreadyExists, Conflict, DependencyCycle, InsufficientCapacity, InvalidInput, NotFound
+from iarnet.errors import (
+    AlreadyExists,
+    Conflict,
+    DependencyCycle,
+    InsufficientCapacity,
+    InvalidInput,
+    NotFound,
+    QuotaExceeded,
+)
 from iarnet.models.access import Principal, Resource
 from iarnet.models.base import Value
 from iarnet.models.project import is_visible
@@ -75,7 +83,7 @@ def authorize_specs(principal: Principal, specs: Iterable[TaskSpec], project: st
     operation_id="submitTasks",
     summary="Submit tasks",
     status_code=202,
-    responses=error_responses(NotFound, AlreadyExists, InsufficientCapacity, DependencyCycle),
+    responses=error_responses(NotFound, AlreadyExists, InsufficientCapacity, QuotaExceeded, DependencyCycle),
     dependencies=[require("task.run", "task")],
 )
 async def submit_tasks(

@@ -14,7 +14,15 @@ from api.schemas.compat_claim import (
     CompatContainerSpec,
     to_compat_claim,
 )
-from iarnet.errors import Conflict, ImageUnavailable, InsufficientCapacity, NotFound, PortTaken, ProviderRefused
+from iarnet.errors import (
+    Conflict,
+    ImageUnavailable,
+    InsufficientCapacity,
+    NotFound,
+    PortTaken,
+    ProviderRefused,
+    QuotaExceeded,
+)
 from iarnet.models.task import TaskId
 
 router = APIRouter(tags=["compat"])
@@ -29,7 +37,7 @@ _EXAMPLE = {"image": "busybox:stable", "gpuCount": 1, "command": ["sleep", "8640
     operation_id="compatCreateGpuClaim",
     summary="Create a GPU claim",
     status_code=202,
-    responses=error_responses(InsufficientCapacity, PortTaken),
+    responses=error_responses(InsufficientCapacity, QuotaExceeded, PortTaken),
     dependencies=_RUN,
 )
 async def create_claim(

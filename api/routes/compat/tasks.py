@@ -9,7 +9,7 @@ from api.errors import error_responses
 from api.permissions import PrincipalDep, ProjectDep, VisibleProjectsDep, require
 from api.routes.tasks import TasksDep, authorize_specs
 from api.schemas.compat_task import CompatTask, CompatTaskBody, CompatTaskLog, to_compat_task
-from iarnet.errors import AlreadyExists, Conflict, InsufficientCapacity, NotFound
+from iarnet.errors import AlreadyExists, Conflict, InsufficientCapacity, NotFound, QuotaExceeded
 from iarnet.models.task import MAX_LOG_PAGE_LINES, TaskId, TaskSubmission
 
 router = APIRouter(prefix="/api/tasks", tags=["compat"])
@@ -33,7 +33,7 @@ async def list_tasks(context: ContextDep, projects: VisibleProjectsDep) -> list[
     operation_id="compatCreateTask",
     summary="Create a task",
     status_code=201,
-    responses=error_responses(NotFound, AlreadyExists, InsufficientCapacity),
+    responses=error_responses(NotFound, AlreadyExists, InsufficientCapacity, QuotaExceeded),
     dependencies=[require("task.run", "task")],
 )
 async def create_task(
