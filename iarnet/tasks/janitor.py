@@ -9,6 +9,7 @@ from contextlib import suppress
 import structlog
 
 from iarnet.errors import Conflict, IarnetError, NotFound
+from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.models.reconciliation import ManagedResource
 from iarnet.models.task import Task
 from iarnet.models.volume import parse_image_volume_key
@@ -109,8 +110,11 @@ class TaskJanitor:
 async def _remove_idle_networks(
     provider: Provider, objects: Iterable[ManagedResource], busy: Collection[str | None]
 ) -> None:
-    """Remove the networks of projects without tasks, which a provider that is never idle would accumulate."""
+    """Remove the networks of projects without tasks, which a provider that is never idle would accumulate.
+
+    That of the default project stays: on a cluster, it is the namespace of all tasks.
+    """
     for each in objects:
-        if each.kind == "network" and each.project not in busy:
+        if each.kind == "network" and each.project not in {DEFAULT_PROJECT, *busy}:
             with suppress(Conflict):  # an instance is being removed
                 await provider.remove_managed_object(each, TASK_EPOCH)

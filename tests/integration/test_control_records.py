@@ -350,6 +350,18 @@ async def test_record_cannot_set_or_name_a_secret_that_the_adopter_may_use_later
     assert await network.admin.secrets.names() == []
 
 
+async def test_record_can_name_only_secrets_of_the_project_that_it_joins(network: Network) -> None:
+    admin, name = network.admin, "@projects/red/token"
+    await network.lose_controller(build_state_with_secrets(**{name: SECRET}), "lost")
+    with pytest.raises(Conflict, match="would join the project default"):
+        await admin.adopt("lost")
+    assert await admin.secrets.names() == []
+    await admin.store.projects.create("red")
+    await admin.store.projects.claim_app_name("shop", "red")
+    await admin.adopt("lost")
+    assert ((await admin.store.apps.get("shop")).project, await admin.secrets.get(name)) == ("red", SECRET.value)
+
+
 async def test_secrets_of_a_yielded_application_are_kept_from_its_namesake(network: Network) -> None:
     admin, name = network.admin, "apps/shop/db/password"
     successor = network.members.network.add_member("successor", admin=True)

@@ -61,6 +61,9 @@ async def test_stopped_task_keeps_its_result_and_never_starts_again(harness: Kub
     (policy,) = await harness.client.list(kinds.NETWORK_POLICY, harness.namespace)
     assert policy["spec"]["policyTypes"] == ["Ingress"]
     assert policy["spec"]["podSelector"]["matchLabels"].items() <= pod["metadata"]["labels"].items()
+    admitted = policy["spec"]["ingress"][0]["from"][0]["podSelector"]["matchLabels"].items()
+    assert admitted <= pod["metadata"]["labels"].items()
+    assert not admitted <= harness.names.instance_labels(spec.model_copy(update={"project": "red"})).items()
     await provider.remove(spec.name, TASK_EPOCH)
     await wait_until_empty(harness)
 

@@ -154,21 +154,23 @@ async def test_server_accepts_gpus_and_scheduling_options(kube: KubernetesCluste
         assert secret["type"] == "kubernetes.io/dockerconfigjson"
 
 
-async def test_new_login_reaches_only_the_pull_secrets_of_its_registry(harness: KubernetesHarness) -> None:
+async def test_new_login_reaches_only_the_pull_secrets_of_its_project_and_registry(
+    harness: KubernetesHarness,
+) -> None:
     credentials = RegistryCredentials(EncryptedSecretStore(MemoryCiphertextStore(), bytes(32)))
     old, other = (RegistryCredential(host, "ada", "old") for host in ("one.example", "two.example"))
-    for component, credential in (("api", old), ("web", other)):
-        await credentials.save(credential)
+    for component, credential, project in (("api", old, "red"), ("db", old, "default"), ("web", other, "red")):
+        await credentials.save(credential, project)
         spec = build_spec(harness, component, env=(EnvVar(name="KEY", secret="yek"),))
-        image = PodImage(spec.image, docker_config=format_docker_config(credential))
+        image = PodImage(spec.image, docker_config=format_docker_config(credential), credential_project=project)
         workload = await launcher.create_workload(await watch_workloads(harness.cluster), spec, image, PlainSecrets())
         await launcher.write_pod_data(harness.cluster, workload, spec, image, PlainSecrets())
 
-    await credentials.save(new := RegistryCredential(old.registry, "ada", "new"))
+    await credentials.save(new := RegistryCredential(old.registry, "ada", "new"), "red")
     await refresh_pull_secrets(harness.cluster, credentials)
     secrets = await harness.client.list(kinds.SECRET, harness.namespace)
     assert [{b64decode(value).decode() for value in secret["data"].values()} for secret in secrets] == [
-        {format_docker_config(credential), "key"} for credential in (new, other)
+        {format_docker_config(credential), "key"} for credential in (new, old, other)
     ]
 
 

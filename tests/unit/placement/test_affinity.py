@@ -10,7 +10,7 @@ from iarnet.models.component import PlacementConstraints
 from iarnet.models.placement import PlacementDemand
 from iarnet.models.scheduler import PlacementContext
 from iarnet.models.task_queue import QueueSnapshot
-from iarnet.placement.affinity import list_task_names
+from iarnet.placement.affinity import list_task_names, select_project_workloads
 from iarnet.placement.task_queue import plan_dispatch
 from tests.unit.placement.test_policies import build_own, build_peer, choose, dispatch
 from tests.unit.placement.test_scheduler import demand, provider
@@ -89,3 +89,19 @@ def test_components_that_avoid_each_other_are_split() -> None:
 def test_component_with_data_stays_when_another_starts_to_avoid_it() -> None:
     web = build_component("web", {"anti_affinity": ["shop/db"]}, current=running("a"))
     assert place([web, build_component("db", current=running("a"), pinned="a")], SITES) == {"web": "b", "db": "a"}
+
+
+@pytest.mark.parametrize(
+    ("holder", "avoider", "chosen"),
+    [("red", "red", ""), ("red", "blue", "a"), ("red", "default", "a"), ("default", "red", "a")],
+)
+def test_terms_match_only_workloads_of_the_same_project(holder: str, avoider: str, chosen: str) -> None:
+    (noisy,) = build_tasks(build_spec(name="noisy"), key="other")
+    context = PlacementContext(workloads={"a": list_task_names(noisy.model_copy(update={"project": holder}))})
+    assert ("noisy" in select_project_workloads(context, avoider).workloads["a"]) == (not chosen)
+    (task,) = build_tasks(build_spec(placement={"anti_affinity": ["noisy"]}))
+    queued = (task.model_copy(update={"project": avoider}),)
+    (decision,) = plan_dispatch(
+        QueueSnapshot(queued=queued, providers=[build_own("a")], max_concurrent=9, context=context)
+    )
+    assert (decision.provider_id, decision.reason.isprintable()) == (chosen, True)
