@@ -212,13 +212,13 @@ def test_volume_with_the_same_engine_name_is_not_mounted(
     node: NodeProcess, victim: Member, attacker: Member, engine: docker.APIClient, repositories: Path
 ) -> None:
     """The names of an application, a component and a volume are joined with hyphens."""
-    command, volumes = "sh -c 'echo treasure >> /data/file; sleep 1000000'", "[{name: data, path: /data}]"
+    command, volumes = "sh -c 'echo treasure >> /data/file; sleep 1000000'", "{data: /data}"
     own, failure = victim.deploy("vol-a", application(repositories / "own", worker("db", command, volumes=volumes)))
     assert not failure
     until(
         lambda: engine.exec_start(engine.exec_create(inspect_instance(engine, node, own)["Id"], "ls /data")), "a file"
     )
-    source = application(repositories / "thief", worker("a", command, volumes="[{name: db-data, path: /data}]"))
+    source = application(repositories / "thief", worker("a", command, volumes="{db-data: /data}"))
     assert "was not created for this component" in attacker.deploy("vol", source)[1]
     assert attacker.api("POST", "/apps", {"name": own, "url": source.url}).status_code == 409
     assert read_file(engine, node, own, "/data/file") == "treasure\n"

@@ -13,6 +13,7 @@ from iarnet.models.resources import MIB, Resources
 from iarnet.models.scheduler import ProviderAttributes
 from iarnet.models.workload import TASK_APP, TASK_EPOCH, build_task_instance_name
 from iarnet.providers.base import LOCAL_PROVIDER_ID
+from iarnet.sharing import scoped_provider
 from tests.contract.docker_engine import IMAGE
 from tests.workflows.owner_node import CAPACITY, OwnerNode, build_spec, open_owner, until
 
@@ -53,6 +54,28 @@ async def test_reservation_outlasts_checks_and_its_release_wakes_a_waiting_borro
         await waiting
         await bob.reserve_task(name, _SMALL)
         assert await list_reserved_mib(node) == [8]
+
+
+@pytest.mark.slow
+async def test_each_project_gets_a_network_up_to_a_limit(
+    client: Client, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(scoped_provider, "MAX_PEER_TASK_NETWORKS", 2)
+    async with open_owner(client, tmp_path) as node, node.run():
+        ann = await node.get_scope()
+        await ann.provider.ensure_image(IMAGE)
+        projects = {"a": "red", "b": "blue", "c": "red", "d": "green"}
+        *specs, surplus = (
+            build_task_spec(id, "sleep", "600").model_copy(update={"project": p}) for id, p in projects.items()
+        )
+        red, blue, again = [(await ann.deploy(spec, {})).bridge for spec in specs]
+        assert red == again != blue
+        with pytest.raises(InsufficientCapacity, match="2 task networks"):
+            await ann.deploy(surplus, {})
+        for spec in specs:
+            await ann.provider.remove(spec.name, TASK_EPOCH)
+        await ann.provider.release(TASK_APP, TASK_EPOCH)
+        assert await ann.partition.list_objects(TASK_APP, "network") == []
 
 
 async def test_owner_refuses_bids_below_its_current_price(client: Client, tmp_path: Path) -> None:
