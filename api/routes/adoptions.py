@@ -13,7 +13,6 @@ from iarnet.control.adoption import AdoptionService
 from iarnet.errors import AlreadyExists, Conflict, NotFound, PrerequisiteMissing, StoreUnavailable
 from iarnet.models.base import AppName, Value
 from iarnet.models.control import AdoptableApp, AdoptRequest, AdoptResult
-from iarnet.models.project import DEFAULT_PROJECT
 
 router = APIRouter(prefix="/api/v1/adoptions", tags=["network"])
 
@@ -71,8 +70,6 @@ async def adopt_app(
     It joins the project that has its name, or else the selected one. Healing continues in the background. The
     response names the secrets that were not recovered.
     """
-    if project != DEFAULT_PROJECT:
-        await context.store.projects.claim_app_name(app, project)
-    run = await starter.adopt(AdoptRequest(app=app, node=context.node, origin=body.origin))
+    run = await starter.adopt(AdoptRequest(app=app, node=context.node, origin=body.origin, project=project))
     result: AdoptResult = await runs.result(run.workflow_id, run.run_id, AdoptResult)
     return result

@@ -30,7 +30,6 @@ from iarnet.models.control import (
 from iarnet.models.deployment import Deployment
 from iarnet.models.network import LIVE_STATUSES
 from iarnet.models.peer_workloads import find_component_refusal
-from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.models.provider import ProviderHealth, ProviderInfo, ProviderState
 from iarnet.models.resources import ProviderLimits
 from iarnet.network.base import SealingCredentials
@@ -126,7 +125,8 @@ class AdoptionService:
             for each in recorded.providers
         }
         state = translate_state(recorded, providers, owner=self._owner, epoch=epoch)
-        missing = {*await self._restore_secrets(recorded, previous), *list_git_credentials(recorded)}
+        project = await self._select_project(request)
+        missing = {*await self._restore_secrets(recorded, previous, project), *list_git_credentials(recorded)}
         claim = previous.model_copy(
             update={"controller_id": member.id, "controller_name": member.name, "epoch": epoch, "version": 0}
         )
@@ -160,7 +160,7 @@ class AdoptionService:
             if (current := self._context.table.find(claim.key)) and current.claim.supersedes(previous):
                 message = f"Node {current.claim.controller_name} has changed the control of {claim.app} meanwhile."
                 raise StaleEpoch(message, where=claim.app, hint="See `iarnet adopt --list`.")
-            await self._context.store.controls.import_app(entry, state, deployment)
+            await self._context.store.controls.import_app(entry, state, deployment, project)
             await self._context.table.save(entry)
         message = f"adopted revision {claim.revision} from node {previous.controller_name}"
         await self._context.store.events.add(
@@ -261,7 +261,7 @@ class AdoptionService:
                 hint=f"Run `iarnet network trust {untrusted[0]}` first.",
             )
 
-    async def _restore_secrets(self, state: AppState, claim: ControlClaim) -> list[str]:
+    async def _restore_secrets(self, state: AppState, claim: ControlClaim, project: str) -> list[str]:
         """Store the recorded secrets, and return the names of those without a value.
 
         This node's own secrets are never replaced, and a record cannot gain access to one by naming it.
@@ -277,7 +277,7 @@ class AdoptionService:
                 where=reserved[0],
                 hint="Restore the controller, or deploy the application anew.",
             )
-        await self._require_project_secrets(app, names)
+        self._require_project_secrets(app, project, names)
         known = self._context.table.find(claim.key)
         yielded = known is not None and known.role == "yielded"
         for name in sorted(names):
@@ -296,9 +296,14 @@ class AdoptionService:
                 await self._context.secrets.restore(name, secret.value, secret.version)
         return [name for name in names if not state.secrets.get(name)]
 
-    async def _require_project_secrets(self, app: str, names: Iterable[str]) -> None:
+    async def _select_project(self, request: AdoptRequest) -> str:
+        """Return the project that the application joins. The old controller has no say in that."""
+        projects = self._context.store.projects
+        owner = await projects.find_project(Resource(kind="app", name=request.app))
+        return owner or (await projects.get(request.project)).name
+
+    def _require_project_secrets(self, app: str, project: str, names: Iterable[str]) -> None:
         """Refuse secrets outside the project that the application joins. Renaming one would replace its instances."""
-        project = await self._context.store.projects.find_project(Resource(kind="app", name=app)) or DEFAULT_PROJECT
         for stored in sorted(each for each in names if find_secret_app(each) is None):
             owner, name = split_secret_name(stored)
             if owner != project or qualify_secret_name(owner, name) != stored:

@@ -9,6 +9,7 @@ from iarnet.models.app import App, Revision
 from iarnet.models.app_traffic import AppMesh
 from iarnet.models.base import AppName, Timestamp, Value, WorkflowRequest
 from iarnet.models.instance import Instance, InstanceSpec
+from iarnet.models.project import DEFAULT_PROJECT, ProjectName
 from iarnet.models.provider import ProviderState
 from iarnet.models.source import SourceSnapshot
 from iarnet.models.traffic import Endpoint, Route, Service
@@ -197,11 +198,15 @@ class AppState(Value):
 
 
 class AdoptRequest(WorkflowRequest):
-    """Input of `AdoptApp`. `node` adopts. `origin`, a name or ID, selects among applications with the same name."""
+    """Input of `AdoptApp`. `node` adopts. `origin`, a name or ID, selects among applications with the same name.
+
+    The application joins `project`, unless its name already belongs to another one.
+    """
 
     app: AppName
     node: str
     origin: str = ""
+    project: ProjectName = DEFAULT_PROJECT
 
 
 class AdoptInput(Value):

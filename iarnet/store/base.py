@@ -587,7 +587,9 @@ class ControlRepository(Protocol):
     async def delete(self, origin_id: str, app: str) -> None:
         """Delete an entry if it exists."""
 
-    async def import_app(self, entry: ControlEntry, state: AppState, deployment: Deployment) -> None:
+    async def import_app(
+        self, entry: ControlEntry, state: AppState, deployment: Deployment, project: str = DEFAULT_PROJECT
+    ) -> None:
         """Store an adopted application with its entry, its providers and the record of its adoption, or nothing.
 
         Raises:

@@ -9,7 +9,9 @@ from iarnet.models.control import AppState, ControlEntry
 from iarnet.models.deployment import Deployment
 from iarnet.models.lease import Lease
 from iarnet.models.plan import Plan
+from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.store import tables
+from iarnet.store.app_names import claim_app_name
 from iarnet.store.apps import delete_app, find_app, insert_app
 from iarnet.store.base import Clock
 from iarnet.store.database import Database
@@ -42,12 +44,15 @@ class SqlControlRepository:
         """Read the entries, ordered by application and origin."""
         return await self._database.read(lambda connection: [*select_rows(connection, _ENTRIES, app=app).scalars()])
 
-    async def import_app(self, entry: ControlEntry, state: AppState, deployment: Deployment) -> None:
+    async def import_app(
+        self, entry: ControlEntry, state: AppState, deployment: Deployment, project: str = DEFAULT_PROJECT
+    ) -> None:
         """Insert all rows in one serializable transaction."""
         now = self._clock()
 
         def work(connection: Connection) -> None:
             increment_traffic_version(connection)
+            claim_app_name(connection, state.app.name, project, now)
             _insert_app(connection, state, deployment)
             _insert_instances(connection, state, now)
             _insert_traffic(connection, state)

@@ -85,8 +85,8 @@ class Node:
         self.exchange.register(member.methods)
         self.adoption = AdoptionService(context, self.exchange, node=name, owner=name)
 
-    async def adopt(self, origin: str = "") -> AdoptResult:
-        request = AdoptRequest(app="shop", node=self.member.name, origin=origin)
+    async def adopt(self, origin: str = "", project: str = "default") -> AdoptResult:
+        request = AdoptRequest(app="shop", node=self.member.name, origin=origin, project=project)
         return await self.adoption.adopt(request, actor="tester", run_id=token_hex(8))
 
     async def wait_for_network(self) -> None:
@@ -357,8 +357,7 @@ async def test_record_can_name_only_secrets_of_the_project_that_it_joins(network
         await admin.adopt("lost")
     assert await admin.secrets.names() == []
     await admin.store.projects.create("red")
-    await admin.store.projects.claim_app_name("shop", "red")
-    await admin.adopt("lost")
+    await admin.adopt("lost", "red")
     assert ((await admin.store.apps.get("shop")).project, await admin.secrets.get(name)) == ("red", SECRET.value)
 
 

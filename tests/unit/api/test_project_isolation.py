@@ -43,8 +43,7 @@ async def member(shop: ApiContext, apps: list[FastAPI], tmp_path: Path) -> Async
     """Return clients by token. `shop` is in the default project, and `store` in `red`."""
     for name in ("red", "blue"):
         await shop.store.projects.create(name)
-    await shop.store.projects.claim_app_name("store", "red")
-    await shop.store.apps.create("store", GIT)
+    await shop.store.apps.create("store", GIT, project="red")
     state = next(each for each in await shop.store.providers.list_states() if each.status == "active")
     info = state.info.model_copy(update={"capabilities": ProviderCapabilities(task_files=True)})
     await shop.store.providers.save_state(state.model_copy(update={"info": info}))
@@ -229,7 +228,8 @@ async def test_local_repositories_need_a_permission(member: Member, tmp_path: Pa
 
 async def test_later_project_inherits_no_secret_or_template(member: Member, shop: ApiContext) -> None:
     blue, projects = member("blue"), shop.store.projects
-    await projects.claim_app_name("gone", "blue")
+    await shop.store.apps.create("gone", GIT, project="blue")
+    await shop.store.apps.delete("gone")
     (await blue.put("/task-templates/greet", json={"spec": TASK})).raise_for_status()
     with pytest.raises(Conflict, match="the task template greet"):
         await projects.delete("blue")
