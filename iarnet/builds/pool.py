@@ -124,7 +124,7 @@ class BuilderPool:
         """
         is_private, found = is_locally_built(image), None
         if not is_image_name(image):
-            raise ImageUnavailable(f"{image!r} is not a valid image name.", where=image, hint="Check the name.")
+            raise ProviderRefused(f"{image!r} is not a valid image name.", where=image, hint="Check the name.")
         with suppress(ProviderUnavailable):  # an engine that is down hands out nothing
             if not is_private and (holder := await self._find_holder(image)):
                 found = await holder.describe_image(image)

@@ -190,7 +190,8 @@ class TaskRunner:
                 task, asyncio.sleep((task.claim.restart_at - self.clock()).total_seconds())
             )
         if spec.workload == "container" and isinstance(self.images, ImageAccess):
-            await self.images.require_image_access(spec.image, app=spec.app, project=spec.project)
+            check = self.images.require_image_access(spec.image, app=spec.app, project=spec.project)
+            await self._await_unless_stopped(task, check)
         if image_store := get_image_store(provider):
             source = select_image_source(self.images, provider)
             await self._await_unless_stopped(task, image_store.ensure_image(spec.image, source, spec.project))

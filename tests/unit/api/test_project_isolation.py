@@ -1,4 +1,4 @@
-"""What a member of one project can reach of another through the routes for tasks, secrets and credentials."""
+"""Isolation of projects in the routes for tasks, secrets and credentials."""
 
 from collections.abc import AsyncIterator, Callable
 from dataclasses import replace
@@ -163,7 +163,7 @@ async def test_projects_use_the_same_secret_name(member: Member, shop: ApiContex
     "name",
     [
         *("authority/own", "tls/example.com/key", "credentials/provider-far/token", "cluster-token"),
-        *("apps/store/db/password", "apps/unborn/db/password", "@projects/red/key"),
+        *("apps/store/db/password", "apps/unborn/db/password", "@projects/red/key", "@signing-keys/1"),
     ],
 )
 async def test_default_project_cannot_reach_other_secrets(member: Member, shop: ApiContext, name: str) -> None:
