@@ -190,7 +190,8 @@ async def _save_binding(
     binding = RoleBinding(
         subject_kind=subject_kind, subject=subject, role=body.role, project=project, permissions=permissions
     )
-    granted = binding.actions | MEMBER_ACTIONS
+    # Every user has `account.manage` without a binding, and no API token has it.
+    granted = (binding.actions | MEMBER_ACTIONS) - {"account.manage"}
     if lacking := sorted(each for each in granted if not principal.is_allowed(each, project)):
         message = f"{principal.name} cannot grant the permission {lacking[0]} without having it."
         raise Forbidden(message, where="role", hint="Ask an administrator of all projects.")

@@ -45,7 +45,8 @@ async def test_listed_actions_are_all_that_a_token_has(api: httpx.AsyncClient, a
 async def test_token_cannot_create_a_credential(api: httpx.AsyncClient, context: ApiContext) -> None:
     root = await add_user(context, "root", "administrator", None)
     token = (await create_token(api, root, EVERYTHING)).json()["token"]
-    assert (await api.get("/api/v1/users", headers=bearer(token))).status_code == 200
+    binding = "/api/v1/projects/default/role-bindings/user/ada"
+    assert (await api.put(binding, json={"role": "viewer"}, headers=bearer(token))).status_code == 200
     for method, path, body in (
         ("POST", "/api/v1/tokens", {"description": "wider", "scope": EVERYTHING}),
         ("POST", "/api/auth/password", {"current_password": PASSWORD, "new_password": PASSWORD}),
