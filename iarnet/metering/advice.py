@@ -1,4 +1,4 @@
-"""Advice on idle and oversized applications, from their usage history and their reservations (decision 0176)."""
+"""Advice on idle and oversized applications, from their usage history and reservations. See `docs/costs.md`."""
 
 import math
 from collections import defaultdict
