@@ -29,7 +29,7 @@ _MILLISECOND = timedelta(milliseconds=1)
 _HOUR_MS = 3_600_000
 _DECIMAL_PLACES = 6
 
-_Name = Annotated[str, StringConstraints(pattern=r"^[a-z0-9][a-z0-9-]{0,120}$")]
+_Name = Annotated[str, StringConstraints(pattern=r"^[a-z0-9][a-z0-9-]{0,254}$")]
 _Count = Annotated[int, Field(ge=0, lt=2**63)]
 _Price = Annotated[float, Field(ge=0, le=MAX_PRICE)]
 _TimeMs = Annotated[int, Field(ge=0, le=MAX_TIME_MS)]

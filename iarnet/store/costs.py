@@ -48,7 +48,7 @@ from iarnet.models.cost import (
 from iarnet.store.base import Clock
 from iarnet.store.cost_repository import MAX_SUMS
 from iarnet.store.database import Database
-from iarnet.store.metering import sum_monthly_spend
+from iarnet.store.metering import clean_name, sum_monthly_spend
 from iarnet.store.statements import select_rows
 from iarnet.store.tables import open_usage_records, owner_usage_records, peers, usage_records
 
@@ -261,7 +261,8 @@ def _attribute_records(connection: Connection, owner_id: str, records: Sequence[
     for row in connection.execute(_OWN_RECORDS, {"owner": owner_id, "instances": [*{r.instance for r in records}]}):
         own[row.instance].append(row)
     peer = select_rows(connection, _PEERS, id=owner_id).scalar()
-    unmatched = {"direction": "borrowed", "project": "", "title": "", "peer_name": peer.info.name if peer else ""}
+    name = clean_name(peer.info.name) if peer else ""
+    unmatched = {"direction": "borrowed", "project": "", "title": "", "peer_name": name}
     return [unmatched | dict(record) | _find_attribution(record, own[record.instance]) for record in records]
 
 

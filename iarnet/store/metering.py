@@ -134,6 +134,11 @@ def retire_project_usage(connection: Connection, project: str) -> None:
     delete_rows(connection, monthly_spend, project=project)
 
 
+def clean_name(name: str) -> str:
+    """Return a peer's name without NUL, which PostgreSQL rejects."""
+    return name.replace("\0", "")
+
+
 def _describe_holding(lease: Lease) -> tuple[object, ...]:
     return (lease.provider_id, lease.project, lease.app, *(getattr(lease.resources, name) for name in _RESOURCES))
 
@@ -169,7 +174,7 @@ def _describe_subject(connection: Connection, lease: Lease, provider: ProviderIn
         return subject | {"direction": "lent"} | (_describe_borrower(connection, peer_lease) if peer_lease else {})
     subject |= {"project": lease.project, "workload": lease.app, "direction": "own"}
     if provider and provider.node_id:
-        subject |= {"direction": "borrowed", "peer_id": provider.node_id, "peer_name": provider.node_name}
+        subject |= {"direction": "borrowed", "peer_id": provider.node_id, "peer_name": clean_name(provider.node_name)}
     if is_task_app(lease.app):
         task = select_rows(connection, _TASKS, id=lease.component).scalar()
         kind, title = (task.kind, task.spec.name or "") if task else ("task", "")
@@ -183,7 +188,7 @@ def _describe_borrower(connection: Connection, lease: PeerLease) -> dict[str, st
         peer = select_rows(connection, _PEERS, id=lease.controller_id).scalar()
         name = peer.info.name if peer else ""
     kind, workload = ("task", "") if is_task_app(lease.app) else ("application", lease.app)
-    return {"kind": kind, "workload": workload, "peer_id": lease.controller_id, "peer_name": name}
+    return {"kind": kind, "workload": workload, "peer_id": lease.controller_id, "peer_name": clean_name(name)}
 
 
 def _split_records(connection: Connection, values: Mapping[str, Any], now: datetime, **columns: str) -> None:
