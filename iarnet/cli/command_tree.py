@@ -36,6 +36,7 @@ from iarnet.cli.commands import (
     reconcile,
     registries,
     repository,
+    roles,
     run,
     scheduler,
     secrets,
@@ -60,7 +61,7 @@ HELP_SECTIONS = {
     "Inspect": ("apps", "status", "usage", "costs", "top", "logs", "events", "audit", "why", "simulate", "replay"),
     "Traffic": ("domains", "routes", "endpoints", "ca"),
     "Sign in": ("login", "logout", "whoami", "context"),
-    "Access": ("projects", "users", "tokens"),
+    "Access": ("projects", "roles", "users", "tokens"),
     "Node and providers": (
         "up",
         "api",
@@ -244,6 +245,15 @@ COMMANDS: dict[str, Command] = {
             "create": projects.create_project,
             "edit": projects.edit_project,
             "rm": projects.delete_project,
+        },
+    ),
+    "roles": Group(
+        "List roles, and grant them to users and groups.",
+        {
+            "ls": roles.list_roles,
+            "bindings": roles.list_bindings,
+            "grant": roles.grant_role,
+            "revoke": roles.revoke_role,
         },
     ),
     "pools": Group(
