@@ -13,6 +13,7 @@ import hmac
 import ipaddress
 from dataclasses import dataclass, field
 from hashlib import sha256
+from secrets import token_hex
 from urllib.parse import urlsplit
 
 from starlette.datastructures import MutableHeaders
@@ -24,7 +25,7 @@ from api.errors import problem_response
 from api.middleware.audit import admit_request
 from api.middleware.login_page import login_page_response
 from iarnet.errors import Forbidden, IarnetError, TooManyRequests, Unauthorized
-from iarnet.models.access import ANONYMOUS, Principal
+from iarnet.models.access import ANONYMOUS, LOCAL_ADMINISTRATOR, Principal
 
 _DOCS_READER = Principal(name="docs-reader", actions=frozenset({"docs.read"}))
 DOCS_COOKIE = "iarnet_docs"
@@ -47,6 +48,8 @@ class AuthMiddleware:
     authenticate: Authenticator
     public_paths: frozenset[str]
     allowed_hosts: tuple[str, ...] = ()
+    # Whatever is derived from the node's token would let a user guess that token offline.
+    _users_docs_key: str = field(default_factory=token_hex, init=False, repr=False)
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         """Authenticate an HTTP or WebSocket request, then pass it on."""
@@ -94,7 +97,8 @@ class AuthMiddleware:
             return None
         if principal := await self.authenticate(request.query_params.get("token", "")):
             return principal
-        has_cookie = compare_tokens(request.cookies.get(DOCS_COOKIE, ""), self._docs_key())
+        cookie = request.cookies.get(DOCS_COOKIE, "")
+        has_cookie = compare_tokens(cookie, self._docs_key()) or compare_tokens(cookie, self._users_docs_key)
         return _DOCS_READER if has_cookie and _is_documentation(request.url.path) else None
 
     def _docs_key(self) -> str:
@@ -106,7 +110,8 @@ class AuthMiddleware:
 
         async def with_cookie(message: Message) -> None:
             if message["type"] == "http.response.start" and message["status"] == 200:
-                cookie = f"{DOCS_COOKIE}={self._docs_key()}; Path=/; HttpOnly; SameSite=Strict"
+                key = self._docs_key() if request.user is LOCAL_ADMINISTRATOR else self._users_docs_key
+                cookie = f"{DOCS_COOKIE}={key}; Path=/; HttpOnly; SameSite=Strict"
                 MutableHeaders(scope=message).append("set-cookie", cookie)
             await send(message)
 

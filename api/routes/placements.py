@@ -106,5 +106,5 @@ async def simulate(
 
     The scenario's tasks are in the selected project. The result leaves out the work of other people's projects.
     """
-    authorize_specs(principal, scenario.tasks)
+    authorize_specs(principal, scenario.tasks, project)
     return await mask_simulation(context.store, await simulate_scenario(context, tasks, scenario, project), projects)

@@ -195,5 +195,7 @@ async def _save_binding(
     if lacking := sorted(each for each in granted if not principal.is_allowed(each, project)):
         message = f"{principal.name} cannot grant the permission {lacking[0]} without having it."
         raise Forbidden(message, where="role", hint="Ask an administrator of all projects.")
+    if subject_kind == "user":
+        await context.store.users.get(subject)
     await context.store.role_bindings.save(binding)
     return binding

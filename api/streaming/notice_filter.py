@@ -17,6 +17,7 @@ _READERS: dict[str, tuple[Action, ResourceKind | None]] = {
     "provider": ("provider.read", None),
     "task": ("task.read", "task"),
     "task_template": ("task.read", None),
+    "user": ("user.read", None),
 }
 
 
