@@ -121,6 +121,8 @@ def note_check(connection: HTTPConnection, action: Action, resource: Resource) -
     audit = get_request_audit(connection)
     if not audit.target_kind:
         audit.describe(action, resource)
+    elif resource.name and resource.name != audit.target:
+        audit.details.setdefault(resource.kind, resource.name)
     audit.project = audit.project or resource.project or ""
     audit.missing = None if connection.user.is_allowed(action, resource.project) else (action, resource)
 

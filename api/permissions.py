@@ -149,6 +149,7 @@ class Access:
         """Authorize all of the route's project-scoped actions on a resource. Raises as `authorize_resource`."""
         for each in _list_project_requirements(self.connection):
             await authorize_resource(self.connection, each.action, Resource(kind=kind, name=name))
+        await record_intent(self.connection)
 
 
 async def get_access(connection: HTTPConnection) -> Access:

@@ -229,15 +229,15 @@ async def _start_grpc_services(
     stack: AsyncExitStack, settings: Settings, role: ProcessRole, adapters: NodeAdapters, token: str
 ) -> "NetworkService | None":
     """Start the network of a whole node. A process that serves only the API gets only the analysis service."""
-    projects = _create_project_resolver(settings, adapters)
+    projects, guards = _create_project_resolver(settings, adapters), (adapters.audit, adapters.rate_limiter)
     verifier = CredentialVerifier(adapters.store, adapters.secrets, utc_now, settings.auth)
     authenticate = create_authenticator(token, verifier.authenticate)
     if role == "api":
-        await stack.enter_async_context(run_grpc_server(settings, projects, authenticate))
+        await stack.enter_async_context(run_grpc_server(settings, projects, authenticate, guards))
         return None
     records = RecordExchange(adapters.store, adapters.peer_calls, settings.node_name, utc_now)
     records.register(adapters.peer_methods)
-    servers = GrpcServers(settings, projects, authenticate)
+    servers = GrpcServers(settings, projects, authenticate, guards)
     # Imported late and in a thread, so that the workers resume their work first.
     network = await asyncio.to_thread(_create_network, settings, adapters, servers)
     service = await stack.enter_async_context(network)

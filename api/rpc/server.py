@@ -13,10 +13,11 @@ from grpc_reflection.v1alpha import reflection
 from api.access import Authenticator, authorize, create_undeclared_error
 from api.errors import to_iarnet_error
 from api.revocation import RevocationWatch
+from api.rpc.audit import RpcAuditor, RpcCall
 from api.rpc.peer import UNARY_METHODS
 from iarnet.errors import IarnetError, Unauthorized
 from iarnet.identity.verifier import UserPrincipal
-from iarnet.models.access import Action, Principal, Resource
+from iarnet.models.access import ANONYMOUS, Action, Principal, Resource
 from iarnet.network.transport.channels import CONNECTION_OPTIONS, PEER_SERVICE, PEER_SERVICE_NAMES
 from iarnet.network.transport.listener import add_peer_methods
 from iarnet.network.transport.server_limits import RequestReader, create_connection_limits
@@ -55,10 +56,15 @@ async def create_grpc_server(
     authenticate: Authenticator,
     analysis: CodeAnalysisServiceServicer | None,
     peer_methods: Mapping[str, grpc.RpcMethodHandler] | None = None,
+    *,
+    auditor: RpcAuditor | None = None,
 ) -> grpc.aio.Server:
-    """Create a server with the given services. The caller binds a port and starts it."""
+    """Create a server with the given services. The caller binds a port and starts it.
+
+    Without `auditor`, calls are neither limited nor recorded.
+    """
     server = grpc.aio.server(
-        interceptors=[_AuthInterceptor(authenticate)], options=(*_OPTIONS, *create_connection_limits())
+        interceptors=[_AuthInterceptor(authenticate, auditor)], options=(*_OPTIONS, *create_connection_limits())
     )
     services = []
     if analysis:
@@ -85,8 +91,9 @@ async def abort_rpc_on_error(context: grpc.aio.ServicerContext) -> AsyncIterator
 
 
 class _AuthInterceptor(grpc.aio.ServerInterceptor):  # type: ignore[misc]
-    def __init__(self, authenticate: Authenticator) -> None:
+    def __init__(self, authenticate: Authenticator, auditor: RpcAuditor | None) -> None:
         self._authenticate = authenticate
+        self._auditor = auditor
         self._reader = RequestReader()
 
     async def intercept_service(
@@ -96,15 +103,18 @@ class _AuthInterceptor(grpc.aio.ServerInterceptor):  # type: ignore[misc]
         handler = await continuation(handler_call_details)
         if method in PUBLIC_METHODS:
             return handler and self._reader.wrap_handler(handler)
+        principal, permission = ANONYMOUS, REQUIRED_PERMISSIONS.get(method)
         try:
             principal = await self._identify_principal(handler_call_details.invocation_metadata)
             # Clients rely on UNIMPLEMENTED for unknown methods, for example to choose a reflection version.
             if handler is not None:
                 _authorize_method(principal, method)
         except IarnetError as error:
-            return _create_rejection(error)
+            return _create_rejection(error, RpcCall(method, principal, permission), self._auditor)
         if handler and handler.response_streaming and isinstance(principal, UserPrincipal):
-            return _end_on_revocation(handler, principal)
+            handler = _end_on_revocation(handler, principal)
+        if handler and self._auditor:
+            return self._auditor.wrap_handler(RpcCall(method, principal, permission), handler)
         return handler
 
     async def _identify_principal(self, metadata: Sequence[tuple[str, str | bytes]]) -> Principal:
@@ -143,9 +153,9 @@ def _end_on_revocation(handler: grpc.RpcMethodHandler, principal: UserPrincipal)
     return create(respond_while_valid, handler.request_deserializer, handler.response_serializer)
 
 
-def _create_rejection(error: IarnetError) -> grpc.RpcMethodHandler:
+def _create_rejection(error: IarnetError, call: RpcCall, auditor: RpcAuditor | None) -> grpc.RpcMethodHandler:
     async def reject(_: object, context: grpc.aio.ServicerContext) -> None:
-        await abort_with_error(context, error)
+        await abort_with_error(context, await auditor.record_refusal(call, context, error) if auditor else error)
 
     # A streaming handler can reject any kind of method without waiting for a request message.
     return grpc.stream_stream_rpc_method_handler(reject)

@@ -15,7 +15,9 @@ from typing import TYPE_CHECKING
 import structlog
 
 from api.access import Authenticator
+from api.rate_limits import RateLimiter
 from iarnet.analysis_service.project_paths import ProjectPathResolver
+from iarnet.audit.log import AuditLog
 from iarnet.config.sections import SocketAddress, TlsSettings
 from iarnet.config.settings import Settings
 from iarnet.errors import InvalidConfig
@@ -25,6 +27,7 @@ if TYPE_CHECKING:
     import grpc
 
 RpcHandlers = Mapping[str, "grpc.RpcMethodHandler"]
+RequestGuards = tuple[AuditLog, RateLimiter]
 OnBind = Callable[[SocketAddress | None], None]
 """Called with the bound address, or with None when the first attempt to bind fails."""
 
@@ -42,10 +45,17 @@ class GrpcServers:
         InvalidConfig: The TLS files cannot be read.
     """
 
-    def __init__(self, settings: Settings, projects: ProjectPathResolver, authenticate: Authenticator) -> None:
+    def __init__(
+        self,
+        settings: Settings,
+        projects: ProjectPathResolver,
+        authenticate: Authenticator,
+        guards: RequestGuards | None = None,
+    ) -> None:
         self._settings = settings
         self._projects = projects
         self._authenticate = authenticate
+        self._guards = guards
         is_used = settings.peer_address or settings.analysis_address
         self._key_pair = _read_key_pair(settings.grpc_tls) if is_used else None
 
@@ -101,22 +111,29 @@ class GrpcServers:
         self, peer_methods: RpcHandlers, *, with_analysis: bool
     ) -> Callable[[], Awaitable["grpc.aio.Server"]]:
         from api.rpc.analysis import AnalysisServicer
+        from api.rpc.audit import RpcAuditor
         from api.rpc.server import create_grpc_server
 
         analysis = AnalysisServicer(self._projects, run_builtin_analysis) if with_analysis else None
-        return lambda: create_grpc_server(self._authenticate, analysis, peer_methods)
+        auditor = RpcAuditor(*self._guards) if self._guards else None
+        return lambda: create_grpc_server(self._authenticate, analysis, peer_methods, auditor=auditor)
 
 
 @asynccontextmanager
 async def run_grpc_server(
-    settings: Settings, projects: ProjectPathResolver, authenticate: Authenticator
+    settings: Settings,
+    projects: ProjectPathResolver,
+    authenticate: Authenticator,
+    guards: RequestGuards | None = None,
 ) -> AsyncIterator[None]:
     """Serve only `CodeAnalysisService`, in the background, for the duration of the block.
 
     Raises:
         InvalidConfig: The TLS files cannot be read.
     """
-    async with run_in_background(GrpcServers(settings, projects, authenticate).serve_analysis(), "gRPC server"):
+    async with run_in_background(
+        GrpcServers(settings, projects, authenticate, guards).serve_analysis(), "gRPC server"
+    ):
         yield
 
 
