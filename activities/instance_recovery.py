@@ -9,6 +9,7 @@ from activities.forced_kill import record_forced_kill
 from activities.heartbeat import auto_heartbeat
 from activities.instance_locks import InstanceLocks
 from iarnet.errors import Conflict, InstanceFailed, NotFound
+from iarnet.firewall.controller import FirewallController
 from iarnet.gateway.base import Gateways
 from iarnet.models.activity_io import RestartInput, RestartResult, VerifyInstancesInput
 from iarnet.models.app import AppEvent
@@ -39,7 +40,9 @@ class RecoveryActivities:
         removal_locks: InstanceLocks,
         secrets: SecretStore,
         clock: Clock,
+        firewall: FirewallController | None = None,
     ) -> None:
+        self._firewall = firewall or FirewallController(store, providers, gateways)
         self._store = store
         self._providers = providers
         self._images = images
@@ -143,6 +146,7 @@ class RecoveryActivities:
                     raise NotFound(f"Instance {spec.name} no longer exists.", where=spec.name)
                 if await provider.stop(spec.name):
                     await record_forced_kill(self._store, spec, self._clock())
+                await self._firewall.prepare_start(provider, spec)
                 return await provider.restart(spec.name)
             except (NotFound, Conflict):  # removed, or being removed
                 app = await self._store.apps.get(spec.app)
@@ -151,6 +155,7 @@ class RecoveryActivities:
             spec = spec.model_copy(update={"project": await get_app_project(self._store, spec.app)})
             if image_store := get_image_store(provider):
                 await image_store.ensure_image(spec.image, select_image_source(self._images, provider), spec.project)
+            await self._firewall.prepare_start(provider, spec)
             # The provider rejects the instance's own epoch once the running deployment has used a newer one.
             created = await provider.deploy(spec.model_copy(update={"epoch": app.epoch}))
             return created.model_copy(update={"notes": ()})

@@ -17,6 +17,7 @@ from activities.instance_locks import InstanceLocks
 from activities.startup.failure_logs import attach_failure_logs
 from activities.startup.readiness import wait_for_instance
 from iarnet.errors import IarnetError, StaleEpoch
+from iarnet.firewall.controller import FirewallController
 from iarnet.gateway.base import Gateways
 from iarnet.models.activity_io import OperationInput
 from iarnet.models.app import AppEvent
@@ -52,7 +53,9 @@ class InstanceActivities:
         gateways: Gateways,
         handling: ExpectEvents,
         clock: Clock = lambda: datetime.now(UTC),
+        firewall: FirewallController | None = None,
     ) -> None:
+        self._firewall = firewall or FirewallController(store, providers, gateways)
         self._store = store
         self._providers = providers
         self._images = images
@@ -109,6 +112,7 @@ class InstanceActivities:
                     await image_store.ensure_image(
                         spec.image, select_image_source(self._images, provider), spec.project
                     )
+                await self._firewall.prepare_start(provider, spec)
                 async with self._handling(provider.info.id, spec.name, EXPECTED_DEPLOY_EVENTS):
                     deployed = await provider.deploy(spec)
                     instance = deployed.model_copy(update={"notes": ()})
@@ -202,7 +206,9 @@ class InstanceActivities:
 
         An instance that only has to be started is admitted later, by its `ready` operation.
         """
-        instance = await wait_for_instance(provider, spec, op_input.operation.until, recorded)
+        instance = await wait_for_instance(
+            provider, spec, op_input.operation.until, recorded, self._firewall.prepare_start
+        )
         fault_injection.crash_if_fault_armed("instance.ready")
         if instance != recorded:
             await self._store.instances.record(instance)

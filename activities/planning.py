@@ -358,6 +358,7 @@ class PlanningActivities:
                 owner=self._owner,
                 epoch=prepare.deployment.epoch,
                 public_urls=partial(https_urls_by_port, domains=domains, https_port=https_port),
+                domains=domains,
                 dry_run=prepare.dry_run,
                 rolling_back=prepare.compensation,
                 controller_ids=[id for id in own if id not in prepare.request.avoid_providers],

@@ -47,6 +47,7 @@ from iarnet.builds.image_tags import name_built_image
 from iarnet.builds.pool import BuilderPool
 from iarnet.config.settings import LoadedSettings, Settings
 from iarnet.errors import PrerequisiteMissing
+from iarnet.firewall.controller import FirewallController
 from iarnet.gateway.composite import CompositeGateway
 from iarnet.gateway.mesh import GatewayMesh
 from iarnet.gateway.refresh_loop import run_gateway_refresh_loop
@@ -147,6 +148,7 @@ class NodeAdapters:
     gateways: NodeGateways
     remote_gateways: RemoteGateways
     mesh: GatewayMesh
+    firewall: FirewallController
     relays: NodeRelays
     issuers: CertificateIssuers
     monitors: ProviderMonitorRegistry
@@ -325,6 +327,7 @@ async def _start_workers(
         await versioning.set_current_worker_version(client, build)
         stack.callback(asyncio.create_task(run_version_unpin_loop(client)).cancel)
     await stack.enter_async_context(run_in_background(adapters.mesh.run(), "gateway mesh"))
+    await stack.enter_async_context(run_in_background(adapters.firewall.run(), "firewall controller"))
     traffic = run_traffic_recorder(
         _create_composite_gateway(settings, adapters), adapters.store, settings.node_name, utc_now
     )
@@ -492,6 +495,7 @@ async def _create_adapters(stack: AsyncExitStack, settings: Settings, environmen
         node_gateways,
         remote_gateways,
         mesh,
+        FirewallController(store, providers, node_gateways, node_mode.get_local_provider_id(settings)),
         relays,
         issuers,
         monitors,
@@ -595,7 +599,13 @@ def _create_activities(
     source_activities = SourceActivities(store, sources, secrets, adapters.builder, utc_now)
     analysis_activities = AnalysisActivities(store, analyzer)
     instance_activities = InstanceActivities(
-        store, providers, adapters.builder, adapters.gateways, adapters.monitors.expect_events, utc_now
+        store,
+        providers,
+        adapters.builder,
+        adapters.gateways,
+        adapters.monitors.expect_events,
+        utc_now,
+        adapters.firewall,
     )
     recovery_activities = RecoveryActivities(
         store,
@@ -606,6 +616,7 @@ def _create_activities(
         instance_activities.removal_locks,
         secrets,
         utc_now,
+        adapters.firewall,
     )
     build_activities = BuildActivities(store, adapters.builder, secrets)
     notify_domain_removed = partial(ensure_certificate_watch, client, changed=True)

@@ -16,6 +16,7 @@ from activities.prepare.snapshot import AppStateSnapshot
 from iarnet.errors import PortTaken, ProviderRefused
 from iarnet.models.app import Revision
 from iarnet.models.component import Component
+from iarnet.models.domains import Domain
 from iarnet.models.instance import InstanceSpec
 from iarnet.models.lease import HostPort
 from iarnet.models.placement import Placement
@@ -23,6 +24,7 @@ from iarnet.models.plan import WARNING_PREFIX, KeptInstance, Operation
 from iarnet.models.provider import NetworkingKind, ProviderCapabilities
 from iarnet.models.traffic import PENDING_PUBLIC_HOST
 from iarnet.planning.desired_state import build_instance_specs
+from iarnet.planning.firewall import build_obstacle_error, find_rule_obstacle, unmatched_rule_notes
 from iarnet.planning.gateway_ports import (
     GatewayPortsDiff,
     add_gateway_listener_operations,
@@ -59,6 +61,7 @@ class NetworkingRequest:
         public_urls: Returns a component's HTTPS URLs by port.
         dry_run: Choose host ports without claiming them.
         controller_ids: This node's own providers, which may publish the ports of components that run elsewhere.
+        domains: The application's domains.
         entry_providers: The provider whose host is each component's address. The planner sets it.
         public_hosts: The host of published ports on each provider that has native services. The planner sets it.
     """
@@ -73,6 +76,7 @@ class NetworkingRequest:
     dry_run: bool = False
     rolling_back: bool = False
     controller_ids: Sequence[str] = ()
+    domains: Sequence[Domain] = ()
     entry_providers: Mapping[str, str] = field(default_factory=dict)
     public_hosts: Mapping[str, str] = field(default_factory=dict)
 
@@ -266,6 +270,8 @@ class NetworkPlanner:
             host_ports[id], port_notes = await strategy.allocate_ports(request, id)
             notes += port_notes
         plans = {id: await strategy.plan(request, id, host_ports) for id, strategy in strategies.items()}
+        _require_firewall(request, plans)
+        notes += unmatched_rule_notes(request.snapshot.firewall_rules, request.revision.components)
         stale = {name for plan in plans.values() for name in plan.stale_components}
         notes += [note for plan in plans.values() for note in plan.notes]
         for id, plan in plans.items():
@@ -498,6 +504,15 @@ def _require_tunnels(request: NetworkingRequest) -> None:
         capabilities = request.get_capabilities(provider_id)
         if capabilities.networking == "direct" or not capabilities.tunnels:
             raise _split_error(request, provider_id, "it cannot exchange traffic with other providers")
+
+
+def _require_firewall(request: NetworkingRequest, plans: Mapping[str, ProviderNetworkPlan]) -> None:
+    """Refuse a provider, including an entry provider, on which a rule that denies something would not hold."""
+    for rule in (rule for rule in request.snapshot.firewall_rules if rule.kind != "allow-app"):
+        for id in sorted(plans.keys() & request.snapshot.active):
+            info, specs = request.snapshot.states[id].info, plans[id].specs
+            if obstacle := find_rule_obstacle(rule, info, specs, is_split=request.is_split, domains=request.domains):
+                raise build_obstacle_error(rule, id, obstacle)
 
 
 def _require_all_served(

@@ -20,6 +20,7 @@ from iarnet.placement.scheduler import list_unspread_demands, place_components, 
 from iarnet.planning.data_location import find_data_locations, group_by_shared_volumes, pin_demand_to_data
 from iarnet.planning.dependency_graph import dependency_closure
 from iarnet.planning.failover import WaitingComponent, find_waiting_components, is_finished_job
+from iarnet.planning.firewall import list_required_kinds
 from iarnet.planning.resource_demands import placement_demand, without_own_reservations
 from iarnet.providers.base import ImageCatalog
 
@@ -195,6 +196,7 @@ class RevisionPlacer:
             update={
                 "names": list_component_names(self._revision.app, component.name),
                 "current": current,
+                "firewall": list_required_kinds(snapshot.firewall_rules) if component.replicas else (),
                 "has_grown": any(component.resources.minus(r) != Resources() for r in held),
                 "refused_by": tuple(refusal.provider_id for refusal in refusals),
             }

@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 
 from iarnet.models.app import Revision
 from iarnet.models.deployment import Deployment
+from iarnet.models.firewall import FirewallRule
 from iarnet.models.instance import Instance, InstanceSpec
 from iarnet.models.lease import HostPort
 from iarnet.models.provider import ProviderState
@@ -34,6 +35,7 @@ class AppStateSnapshot:
         admitted: Instances that the gateways route to, including suspended ones.
         suspended: Admitted instances that get no traffic until they are healthy again.
         routes: User-defined routes.
+        firewall_rules: The application's firewall rules.
         volumes: The application's volumes on all providers.
         specs: The specs of the instances in `actual`, except jobs that have exited.
         used: IDs of the providers that may have something of the application. No other provider is asked.
@@ -50,6 +52,7 @@ class AppStateSnapshot:
     admitted: frozenset[str]
     suspended: frozenset[str] = frozenset()
     routes: tuple[Route, ...] = ()
+    firewall_rules: tuple[FirewallRule, ...] = ()
     volumes: tuple[VolumeRecord, ...] = ()
     specs: tuple[InstanceSpec, ...] = ()
     used: frozenset[str] = frozenset()
@@ -126,6 +129,7 @@ async def load_app_snapshot(store: Store, providers: Providers, owner: str, name
         admitted=frozenset(e.instance for e in endpoints if e.state in _ADMITTED_STATES),
         suspended=frozenset(e.instance for e in endpoints if e.state == "suspended"),
         routes=tuple(routes),
+        firewall_rules=tuple(await store.firewall.list_rules(name)),
         volumes=tuple(volumes),
         specs=tuple(s for s, i in zip(specs, actual, strict=True) if s and (s.kind, i.state) != ("job", "exited")),
         used=frozenset(used),

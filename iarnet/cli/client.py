@@ -69,9 +69,9 @@ class ApiClient:
             response.read()
             return _decode_json(response)
 
-    def post(self, *path: str, body: Any = None, within_s: float = _READ_TIMEOUT_S) -> Any:
+    def post(self, *path: str, body: Any = None, within_s: float = _READ_TIMEOUT_S, **query: Any) -> Any:
         """Send a POST request and return the decoded JSON, waiting up to `within_s` seconds."""
-        return self._call("POST", path, {}, {} if body is None else body, within_s)
+        return self._call("POST", path, query, {} if body is None else body, within_s)
 
     def put(self, *path: str, body: Any) -> Any:
         """Send a PUT request and return the decoded JSON, if any."""

@@ -20,6 +20,7 @@ from iarnet.cli.commands import (
     env,
     events,
     exec,
+    firewall,
     gpus,
     groups,
     host,
@@ -59,7 +60,7 @@ HELP_SECTIONS = {
     "Manage applications": ("start", "stop", "restart", "scale", "exec", "delete", "env", "secrets", "volumes"),
     "Tasks": ("run", "tasks", "claims", "allocations"),
     "Inspect": ("apps", "status", "usage", "costs", "top", "logs", "events", "audit", "why", "simulate", "replay"),
-    "Traffic": ("domains", "routes", "endpoints", "ca"),
+    "Traffic": ("domains", "routes", "endpoints", "firewall", "ca"),
     "Sign in": ("login", "logout", "whoami", "context"),
     "Access": ("projects", "roles", "users", "tokens"),
     "Node and providers": (
@@ -144,6 +145,16 @@ COMMANDS: dict[str, Command] = {
     "domains": Group(
         "List and manage domains.",
         {"ls": domains.list_domains, "add": domains.add_domain, "rm": domains.remove_domain},
+    ),
+    "firewall": Group(
+        "List and manage firewall rules.",
+        {
+            "ls": firewall.list_rules,
+            "allow": firewall.allow_app,
+            "restrict": firewall.restrict_sources,
+            "deny-egress": firewall.deny_egress,
+            "rm": firewall.remove_rule,
+        },
     ),
     "env": Group(
         "List and manage environment variables.",

@@ -82,6 +82,9 @@ class KubernetesOptions(Value):
     node_address: _Host = Field(
         default="", description="host at which node ports are reachable; empty uses the address of a cluster node"
     )
+    network_policies: bool = Field(
+        default=False, description="whether the network plugin enforces NetworkPolicies, which firewall rules need"
+    )
     ingress_class: _OptionalName = Field(
         default="", description="IngressClass that serves domains; empty uses the cluster's default"
     )

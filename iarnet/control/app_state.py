@@ -78,6 +78,7 @@ async def read_app_state(
         services=tuple(services),
         endpoints=tuple(await store.traffic.list_endpoints(app.name)),
         routes=tuple(await store.traffic.list_routes(app.name)),
+        firewall_rules=tuple(await store.firewall.list_rules(app.name)),
         mesh=(await store.traffic.list_meshes(app.name)).get(app.name),
         entry_providers=await load_entry_providers(store, app.name, services),
         domains=tuple(domain.host for domain in await store.domains.list(app.name)),
@@ -133,6 +134,8 @@ def translate_state(state: AppState, providers: Mapping[str, ProviderState], *, 
         "endpoints": move(endpoint for endpoint in state.endpoints if endpoint.revision is not None),
         "mesh": mesh,
         "entry_providers": {name: ids[id] for name, id in state.entry_providers.items() if id in ids},
+        # The adopter's own application of the source's name must not inherit the access.
+        "firewall_rules": tuple(rule for rule in state.firewall_rules if not rule.source_app),
         "domains": (),
     }
     return state.model_copy(update=changes)

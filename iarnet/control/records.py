@@ -70,7 +70,7 @@ def open_record(credentials: SealingCredentials, record: ControlRecord) -> AppSt
         raise InvalidInput(f"The recorded state of {app} is malformed.", where=app, hint=hint) from None
     instances = (part for each in state.instances for part in (each.spec, each.instance))
     parts = (state.revision, *state.sources, *instances, *state.volumes, *state.services, *state.endpoints)
-    if {state.app.name, *(part.app for part in (*parts, *state.routes))} != {app}:
+    if {state.app.name, *(part.app for part in (*parts, *state.routes, *state.firewall_rules))} != {app}:
         raise InvalidInput(f"The recorded state of {app} describes another application.", where=app, hint=_HINT)
     # A build replaces any image of that name on the adopter's engine.
     built = (state.revision.images.get(each.name, "") for each in state.revision.components if each.build)

@@ -88,11 +88,17 @@ class PeerGateway(StoredGateway):
         return [each for each in (await self._query("breakers", configs)).breakers if each.service in known]
 
     async def service_bind_errors(self, app: str = "") -> dict[str, str]:
-        """Return an error for each service whose listener the owner's Envoy rejected."""
+        """Return an error for each service whose listener or whose whole configuration the owner rejected."""
         configs = await self._select(app)
-        known = {service.name for config in configs.values() for service in config.services}
+        known = {key for name, config in configs.items() for key in _list_listener_names(name, config)}
         found = (await self._query("bind_errors", configs)).bind_errors
-        return {service: error for service, error in found.items() if service in known}
+        rejected = {
+            key: reason
+            for name, (config, reason) in self._rejected.items()
+            if configs.get(name) == config
+            for key in _list_listener_names(name, config)
+        }
+        return rejected | {service: error for service, error in found.items() if service in known}
 
     async def ingress_bind_errors(self) -> dict[int, str]:
         """Return no errors: a peer serves none of this node's domains."""
@@ -159,6 +165,10 @@ class PeerGateway(StoredGateway):
             # Only a configuration that the owner has judged counts as rejected. Anything else is sent again.
             raised = GatewayRefused if isinstance(error, BadRequest) else GatewayUnavailable
             raise raised(error.message, where=where, hint=error.hint or hint) from error
+
+
+def _list_listener_names(app: str, config: AppTrafficConfig) -> list[str]:
+    return [*(service.name for service in config.services), *(link.get_name(app) for link in config.links)]
 
 
 def _to_config(traffic: AppTraffic) -> AppTrafficConfig:

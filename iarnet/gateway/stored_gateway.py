@@ -36,6 +36,7 @@ class StoredGateway(ABC):
         self._state = TrafficConfigState()
         self._locks: dict[str, asyncio.Lock] = {}
         self._version: int | None = None
+        self._rejected: dict[str, tuple[AppTrafficConfig, str]] = {}
 
     async def serve(self, app: str, provider_id: str, services: Sequence[Service]) -> None:
         """Store and apply the app's services. If they are rejected, restore the previous ones in the store."""
@@ -226,9 +227,11 @@ class StoredGateway(ABC):
         before = self._state.pop_applied(app)
         try:
             rejection = await self._deliver(app, config, before, APPLY_TIMEOUT_S if within_s is None else within_s)
-        except GatewayRefused:
+        except GatewayRefused as error:
             self._state.mark_applied(app, config, before)  # retrying would be rejected again
+            self._rejected[app] = (config, error.message)
             raise
+        self._rejected.pop(app, None)
         self._state.mark_applied(app, config, before)
         return rejection
 

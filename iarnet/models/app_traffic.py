@@ -6,6 +6,7 @@ from typing import Self
 from pydantic import Field
 
 from iarnet.models.base import AppName, Value
+from iarnet.models.firewall import AppLink, FirewallRule, find_allowed_sources
 from iarnet.models.traffic import HTTP_PROTOCOLS, Endpoint, Route, Service
 from iarnet.models.tunnels import AppTunnels
 
@@ -26,6 +27,7 @@ class AppTraffic(Value):
         endpoints: The endpoints on this provider.
         imported: The endpoints on other providers, named by `imported_name`.
         tunnels: The app's gateways, if it has several.
+        links: The listeners in the networks of other apps that may reach this one.
         is_ingress_only: The app does not run here. Its services have no listeners, and only its domains use them.
     """
 
@@ -34,6 +36,7 @@ class AppTraffic(Value):
     routes: tuple[Route, ...] = ()
     imported: tuple[Endpoint, ...] = ()
     tunnels: AppTunnels | None = None
+    links: tuple[AppLink, ...] = ()
     is_ingress_only: bool = False
 
     @property
@@ -71,6 +74,14 @@ def imported_name(endpoint: Endpoint) -> str:
 def original_name(name: str) -> str:
     """Return the instance name of an endpoint, whether or not it is imported."""
     return name.partition(_IMPORT_SEPARATOR)[0]
+
+
+def restrict_services(services: Sequence[Service], rules: Sequence[FirewallRule]) -> list[Service]:
+    """Return an app's services with the `allowed_sources` that its firewall rules give them."""
+    found = ((each, find_allowed_sources(rules, each.component, each.port)) for each in services)
+    return [
+        s if s.allowed_sources == cidrs else s.model_copy(update={"allowed_sources": cidrs}) for s, cidrs in found
+    ]
 
 
 def select_traffic(

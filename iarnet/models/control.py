@@ -8,6 +8,7 @@ from pydantic import Field
 from iarnet.models.app import App, Revision
 from iarnet.models.app_traffic import AppMesh
 from iarnet.models.base import AppName, Timestamp, Value, WorkflowRequest
+from iarnet.models.firewall import FirewallRule
 from iarnet.models.instance import Instance, InstanceSpec
 from iarnet.models.project import DEFAULT_PROJECT, ProjectName
 from iarnet.models.provider import ProviderState
@@ -191,6 +192,7 @@ class AppState(Value):
     services: tuple[Service, ...] = ()
     endpoints: tuple[Endpoint, ...] = ()
     routes: tuple[Route, ...] = ()
+    firewall_rules: tuple[FirewallRule, ...] = ()
     mesh: AppMesh | None = None
     entry_providers: dict[str, str] = {}
     domains: tuple[str, ...] = ()

@@ -72,6 +72,7 @@ def describe_shared_capabilities(
     restrictions = {
         "builds": builds and "container" in capabilities.workloads,
         "container_options": PEER_CONTAINER_OPTIONS,
+        "firewall": capabilities.firewall if capabilities.gateway else (),
         "gpu": capabilities.gpu and limit.gpu_millis > 0,
         "host_port_range": (host_ports[0], host_ports[-1]),
     }

@@ -3,6 +3,7 @@
 from iarnet.models.base import ComponentName, Value
 from iarnet.models.component import PlacementConstraints
 from iarnet.models.devices import DeviceNeeds
+from iarnet.models.firewall import FirewallRuleKind
 from iarnet.models.resources import Resources
 from iarnet.models.workload import WorkloadType
 
@@ -17,6 +18,7 @@ class PlacementDemand(Value):
         array: For an element of an array that is to be spread, the one of its `names` that all elements share.
         architectures: The CPU architectures for which its image exists; empty if unknown.
         container_options: The fields of `ContainerOptions` that it sets.
+        firewall: The kinds of firewall rule that its provider must enforce.
         peer_refusal: What it asks for that no peer allows, if anything.
         pod_refusal: Why it cannot run on Kubernetes and what to do about it, if so.
         refused_by: The providers whose owners have refused it during this change.
@@ -42,6 +44,7 @@ class PlacementDemand(Value):
     is_built: bool = False
     architectures: tuple[str, ...] = ()
     container_options: tuple[str, ...] = ()
+    firewall: tuple[FirewallRuleKind, ...] = ()
     peer_refusal: str = ""
     pod_refusal: str = ""
     refused_by: tuple[str, ...] = ()

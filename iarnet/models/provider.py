@@ -6,6 +6,7 @@ from pydantic import BeforeValidator, Field
 
 from iarnet.models.base import Timestamp, Value, require_number
 from iarnet.models.devices import DeviceGrant
+from iarnet.models.firewall import FirewallRuleKind
 from iarnet.models.instance import Instance
 from iarnet.models.resources import Capacity, ProviderLimits, Resources
 from iarnet.models.scheduler import ProviderAttributes, StrictAttributes
@@ -46,6 +47,8 @@ class ProviderCapabilities(Value):
         gateway: A gateway serves its instances. Requires `app_networks` and `publish_ports`.
         native_services: It implements `NativeServices`: the platform's own services carry its traffic.
         tunnels: Its gateway exchanges traffic with those of other providers, so an application can span them.
+        firewall: The kinds of firewall rule that it enforces. Without `native_services`, `allow-app` means that it
+            implements `NetworkLookup`, and `deny-egress` that it implements `EgressControl`.
         self_healing: The platform probes and restarts instances by itself; see `Instance.is_restarting`.
         builds: It belongs to a peer that builds images for other members; see `PeerBuilds`.
         host_port_range: The first and last host port that may be published, if a peer's owner sets them.
@@ -71,6 +74,7 @@ class ProviderCapabilities(Value):
     gateway: bool = False
     native_services: bool = False
     tunnels: bool = False
+    firewall: tuple[FirewallRuleKind, ...] = ()
     self_healing: bool = False
     builds: bool = False
     host_port_range: tuple[_Port, _Port] | None = None

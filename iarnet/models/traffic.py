@@ -7,6 +7,7 @@ from pydantic import Field, StringConstraints
 
 from iarnet.models.base import STRICT_NUMBER, AppName, ComponentName, Value
 from iarnet.models.component import CircuitBreakerLimits, HealthCheck, OutlierDetection
+from iarnet.models.firewall import MAX_SOURCES, Cidr
 from iarnet.models.instance import PortBinding
 from iarnet.models.listen_address import HostIp
 
@@ -63,6 +64,8 @@ class Service(ServedPort):
 
     `public_host` is where `host_port` is reached, if not on the provider's host: a cluster node or a load balancer.
     With `is_native`, the platform carries the traffic itself: there is no proxy, and there are no statistics.
+    `allowed_sources`, unless empty, are the only clients of its host port and domains. They are not stored with the
+    service, but derived from the firewall rules whenever a gateway reads it.
     """
 
     app: AppName
@@ -72,6 +75,7 @@ class Service(ServedPort):
     bridge: str = ""
     public_host: str = ""
     is_native: bool = False
+    allowed_sources: tuple[Cidr, ...] = Field(default=(), max_length=MAX_SOURCES)
 
     @property
     def name(self) -> str:

@@ -85,7 +85,7 @@ def filter_by_labels(demands: Sequence[PlacementDemand], state: ProviderState) -
 
 
 def filter_by_capabilities(demands: Sequence[PlacementDemand], state: ProviderState) -> str | None:
-    """Reject a provider that lacks volumes, published ports or a container option that a component needs."""
+    """Reject a provider that lacks volumes, published ports or another feature that a component needs."""
     supported = state.info.capabilities
     for demand in demands:
         if demand.needs_volumes and not supported.volumes:
@@ -98,6 +98,8 @@ def filter_by_capabilities(demands: Sequence[PlacementDemand], state: ProviderSt
             return f"{demand.component} has a disk limit, which the provider cannot enforce"
         if demand.needs_task_files and not supported.task_files:
             return f"{demand.component} has input or output files, which the provider cannot transfer"
+        if missing := [kind for kind in demand.firewall if kind not in supported.firewall]:
+            return f"{demand.component} has a {missing[0]} firewall rule, which the provider cannot enforce"
         known = demand.container_options if supported.container_options is None else supported.container_options
         if unsupported := [name for name in demand.container_options if name not in known]:
             return f"{demand.component} sets {', '.join(unsupported)}, which the provider does not support"

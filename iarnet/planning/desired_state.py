@@ -114,6 +114,13 @@ def validate_component(app: str, component: Component) -> None:
             where=f"{component.name}.replicas",
             hint=f"Use a single replica: `iarnet retry {app} --set {component.name}.replicas=1`.",
         )
+    if component.container.bandwidth_bps and {"NET_ADMIN", "ALL"} & {*component.capabilities}:
+        raise InvalidComponent(
+            f"{component.name} cannot have a bandwidth limit, because the capability NET_ADMIN could remove it.",
+            component=component.name,
+            where=f"{component.name}.bandwidth",
+            hint=f"Remove the capability, or run `iarnet retry {app} --set {component.name}.bandwidth=0`.",
+        )
     if component.replicas > 1 and component.singleton:
         raise InvalidComponent(
             f"{component.name} is a singleton, so it cannot have {component.replicas} replicas.",

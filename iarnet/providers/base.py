@@ -13,6 +13,7 @@ from typing import IO, Any, Protocol, runtime_checkable
 
 from iarnet.models.component import EnvVar, HealthCheck
 from iarnet.models.edge import DependencyCondition
+from iarnet.models.firewall import EgressPolicy
 from iarnet.models.image import BuildResult, PeerBuildRequest
 from iarnet.models.instance import (
     Instance,
@@ -425,6 +426,27 @@ class AppNetworks(Protocol):
         ...
 
 
+@runtime_checkable
+class NetworkLookup(Protocol):
+    """A view of application networks that creates none. See `capabilities.firewall`."""
+
+    async def find_network(self, app: str) -> AppNetwork | None:
+        """Return the application's network with its first service address, or None if it has no network."""
+        ...
+
+
+@runtime_checkable
+class EgressControl(Protocol):
+    """A filter on what leaves an application's network. See `capabilities.firewall`."""
+
+    async def restrict_egress(self, app: str, policy: EgressPolicy | None) -> None:
+        """Replace the filter of the application's network, if it has a network. None removes the filter.
+
+        The filter applies to running instances at once. It ends with the network, or when the host restarts.
+        """
+        ...
+
+
 class NativeServices(Protocol):
     """A platform whose own services carry the traffic. Declared by `capabilities.native_services`.
 
@@ -434,6 +456,10 @@ class NativeServices(Protocol):
 
     def resolves_name(self, app: str, component: str) -> bool:
         """Return whether the platform resolves a component's name even in instances that were created before it."""
+        ...
+
+    def get_service_host(self, app: str, component: str) -> str:
+        """Return the host name at which other applications find a component."""
         ...
 
     async def get_public_host(self) -> str:

@@ -12,12 +12,14 @@ from iarnet.providers.base import (
     AppNetworks,
     BuildEngines,
     DiskMeasurement,
+    EgressControl,
     Exec,
     HostPorts,
     ImageCatalog,
     ImageSource,
     ImageStore,
     NativeServices,
+    NetworkLookup,
     PortForwarding,
     PortInspection,
     Provider,
@@ -96,6 +98,20 @@ def require_app_networks(provider: Provider) -> AppNetworks:
     if not provider.info.capabilities.app_networks:
         raise _unsupported_error(provider, "application networks")
     return cast(AppNetworks, provider)
+
+
+def require_network_lookup(provider: Provider) -> NetworkLookup:
+    """Return the provider's view of application networks. Raises `ProviderRefused`."""
+    if not isinstance(provider, NetworkLookup):
+        raise _unsupported_error(provider, "connecting applications")
+    return provider
+
+
+def require_egress_control(provider: Provider) -> EgressControl:
+    """Return the provider's egress filter. Raises `ProviderRefused`."""
+    if not isinstance(provider, EgressControl):
+        raise _unsupported_error(provider, "filtering egress")
+    return provider
 
 
 def require_native_services(provider: Provider) -> NativeServices:

@@ -7,6 +7,7 @@ from typing import TypeVar
 from iarnet.errors import IarnetError
 from iarnet.models.component import HealthCheck
 from iarnet.models.edge import DependencyCondition
+from iarnet.models.firewall import EgressPolicy
 from iarnet.models.instance import Instance, InstanceSpec, ListeningSocket, LogLine, LogQuery, ProbeResult
 from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.models.provider import ProviderEvent, ProviderHealth, UsageSample
@@ -14,7 +15,13 @@ from iarnet.models.reconciliation import ManagedResource
 from iarnet.models.resources import Capacity
 from iarnet.models.traffic import AppNetwork
 from iarnet.providers.base import ByteStream, ContainerProvider, ExecSession, ImageSource
-from iarnet.providers.capabilities import require_disk_measurement, require_port_forwarding, require_task_files
+from iarnet.providers.capabilities import (
+    require_disk_measurement,
+    require_egress_control,
+    require_network_lookup,
+    require_port_forwarding,
+    require_task_files,
+)
 
 T = TypeVar("T")
 
@@ -53,6 +60,14 @@ class ControlledProvider:
     async def ensure_network(self, app: str, address_count: int = 1, network_size: int = 0) -> AppNetwork:
         """Return an application's network."""
         return await self._provider.ensure_network(self._require_app(app), address_count, network_size)
+
+    async def find_network(self, app: str) -> AppNetwork | None:
+        """Return an application's network, if it exists."""
+        return await require_network_lookup(self._provider).find_network(self._require_app(app))
+
+    async def restrict_egress(self, app: str, policy: EgressPolicy | None) -> None:
+        """Replace the filter of an application's network."""
+        await require_egress_control(self._provider).restrict_egress(self._require_app(app), policy)
 
     async def remove(self, name: str, epoch: int) -> bool:
         """Remove an instance."""

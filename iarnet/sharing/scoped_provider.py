@@ -11,6 +11,7 @@ from iarnet.models.allocation import is_allocation_name
 from iarnet.models.component import HealthCheck
 from iarnet.models.devices import NO_DEVICE_NEEDS, DeviceGrant, DeviceNeeds
 from iarnet.models.edge import DependencyCondition
+from iarnet.models.firewall import EgressPolicy
 from iarnet.models.instance import Instance, InstanceSpec, ListeningSocket, LogLine, LogQuery, ProbeResult
 from iarnet.models.network import Member
 from iarnet.models.peer_workloads import (
@@ -36,9 +37,11 @@ from iarnet.providers.capabilities import (
     get_port_inspection,
     require_app_networks,
     require_disk_measurement,
+    require_egress_control,
     require_exec,
     require_host_ports,
     require_image_store,
+    require_network_lookup,
     require_port_forwarding,
     require_task_files,
 )
@@ -343,6 +346,14 @@ class ScopedProvider:
             self._scope.refuse(Refusal("network_size", request))
         async with self._scope.hold_lease(app):
             return await require_app_networks(self._provider).ensure_network(app, max(address_count, 1), network_size)
+
+    async def find_network(self, app: str) -> AppNetwork | None:
+        """Return one of the scope's networks, if it exists."""
+        return await require_network_lookup(self._provider).find_network(_require_app_name(app))
+
+    async def restrict_egress(self, app: str, policy: EgressPolicy | None) -> None:
+        """Replace the filter of one of the scope's networks. A filter only drops packets, so any policy is safe."""
+        await require_egress_control(self._provider).restrict_egress(_require_app_name(app), policy)
 
     async def remove(self, name: str, epoch: int) -> bool:
         """Remove one of the scope's instances, and release its resources."""

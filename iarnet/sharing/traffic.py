@@ -27,6 +27,7 @@ from iarnet.errors import (
 from iarnet.gateway.base import Gateway, Gateways
 from iarnet.models.app_traffic import AppTraffic, BorrowedTraffic
 from iarnet.models.base import Value
+from iarnet.models.firewall import MAX_RULES, AppLink
 from iarnet.models.lease import HostPort
 from iarnet.models.network import Member
 from iarnet.models.peer_traffic import (
@@ -44,7 +45,7 @@ from iarnet.models.sharing import PeerLease
 from iarnet.models.traffic import AppNetwork, Endpoint
 from iarnet.models.tunnels import AppTunnels
 from iarnet.network.base import PeerMethods
-from iarnet.providers.capabilities import require_app_networks
+from iarnet.providers.capabilities import require_app_networks, require_network_lookup
 from iarnet.sharing.scoped_provider import MemberScope, MemberScopes, run_to_completion
 from iarnet.store.base import TrafficRepository
 
@@ -53,6 +54,7 @@ Request = TypeVar("Request", bound=Value)
 _PORT_HOLDER = "@gateway"
 _MAX_SERVICES = 512
 _MAX_ROUTES = 256
+_MAX_SOURCES = 4096
 _MAX_TARGETS = 4096
 _MAX_PARTICIPANTS = 64
 _MIN_DURATION_S, _MAX_DURATION_S = 0.05, 7 * 86_400
@@ -180,7 +182,7 @@ class BorrowedGateways:
         for service in traffic.services:
             if service.host_port:
                 self._leases.accounting.require_publishable(service.host_port, service.host_ip)
-        return traffic
+        return traffic.model_copy(update={"links": await _locate_links(scope, request.traffic.links)})
 
     async def _find_network(self, scope: MemberScope, lease: PeerLease, traffic: AppTraffic) -> AppNetwork:
         count = max(service.address_index for service in traffic.services) + 1
@@ -235,6 +237,10 @@ def _find_limit_violations(traffic: AppTraffic) -> Iterator[str]:
     """Yield what would cost the shared gateway too much, or could be mistaken for something else."""
     if len(traffic.services) > _MAX_SERVICES or any(s.address_index >= MAX_NETWORK_SIZE for s in traffic.services):
         yield f"more than {_MAX_SERVICES} ports or {MAX_NETWORK_SIZE} service addresses"
+    if len(traffic.links) > MAX_RULES:
+        yield f"more than {MAX_RULES} listeners for other applications"
+    if sum(len(service.allowed_sources) for service in traffic.services) > _MAX_SOURCES:
+        yield f"more than {_MAX_SOURCES} allowed sources on all ports together"
     if len(traffic.routes) > _MAX_ROUTES:
         yield f"more than {_MAX_ROUTES} routes"
     if traffic.tunnels and len(traffic.tunnels.participants) > _MAX_PARTICIPANTS:
@@ -283,6 +289,19 @@ def _localize(request: ConfigureRequest, lease: PeerLease) -> AppTraffic:
         imported=tuple(rename(endpoint, name_remote(endpoint.provider_id)) for endpoint in traffic.imported),
         tunnels=tunnels,
     )
+
+
+async def _locate_links(scope: MemberScope, links: tuple[AppLink, ...]) -> tuple[AppLink, ...]:
+    """Move each link into the network that its source has in the caller's scope, whatever the caller has named.
+
+    A link is dropped if the source has no network or another controller. It must not block the rest of the app.
+    """
+    located = []
+    for link in (link for link in links if not scope.find_control_refusal(link.source)):
+        if network := await require_network_lookup(scope.partition.provider).find_network(link.source):
+            location = {"address": network.addresses[0], "subnet": network.subnet, "bridge": network.bridge}
+            located.append(link.model_copy(update=location))
+    return tuple(located)
 
 
 def _find_foreign_services(traffic: AppTraffic, network: AppNetwork) -> Iterator[str]:

@@ -45,6 +45,7 @@ from iarnet.models.volume import VolumeRecord
 from iarnet.models.workflow_io import ChangeRequest
 from iarnet.store.audit_repository import AuditRepository
 from iarnet.store.cost_repository import CostRepository
+from iarnet.store.firewall_repository import FirewallRepository
 from iarnet.store.group_repository import GroupRepository
 from iarnet.store.project_repository import ProjectRepository, RoleBindingRepository
 from iarnet.store.quota_repository import QuotaRepository
@@ -1060,6 +1061,10 @@ class Store(Protocol):
     @property
     def traffic(self) -> TrafficRepository:
         """Services, endpoints and routes."""
+
+    @property
+    def firewall(self) -> FirewallRepository:
+        """Firewall rules and their states."""
 
     @property
     def domains(self) -> DomainRepository:

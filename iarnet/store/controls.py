@@ -119,6 +119,9 @@ def _insert_traffic(connection: Connection, state: AppState) -> None:
         if select_rows(connection, _ROUTE_HOLDER, id=route.id).scalar():
             raise _conflict_error(app, f"a route with the ID {route.id}")
         connection.execute(tables.routes.insert(), {"id": route.id, "app": app, "route": route})
+    for rule in state.firewall_rules:
+        values = {"app": app, "id": rule.id, "source_app": rule.source_app, "rule": rule}
+        insert_if_absent(connection, tables.firewall_rules, values)
     if state.mesh:
         connection.execute(tables.app_meshes.insert(), {"app": app, "mesh": state.mesh})
 

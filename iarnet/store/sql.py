@@ -15,6 +15,7 @@ from iarnet.store.database import Database
 from iarnet.store.deployments import SqlDeploymentRepository
 from iarnet.store.domains import SqlDomainRepository
 from iarnet.store.events import SqlEventRepository
+from iarnet.store.firewall import SqlFirewallRepository
 from iarnet.store.groups import SqlGroupRepository
 from iarnet.store.input_claims import SqlInputClaimRepository
 from iarnet.store.installation import SqlInstallationRepository
@@ -76,6 +77,7 @@ class SqlStore:
         self.costs = SqlCostRepository(database, clock)
         self.controls = SqlControlRepository(database, clock)
         self.traffic = SqlTrafficRepository(database)
+        self.firewall = SqlFirewallRepository(database)
         self.domains = SqlDomainRepository(database)
         self.input_claims = SqlInputClaimRepository(database)
         self.installation = SqlInstallationRepository(database)

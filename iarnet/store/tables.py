@@ -28,6 +28,7 @@ from iarnet.models.deployment import DeploymentFailure, DeploymentProgress
 from iarnet.models.devices import DeviceGrant, DeviceNeeds
 from iarnet.models.domains import AcmeChallenge, Certificate, Domain
 from iarnet.models.explanation import PlacementRecord
+from iarnet.models.firewall import FirewallRule, FirewallState
 from iarnet.models.group import GroupEntry
 from iarnet.models.host import HOST_METRICS
 from iarnet.models.instance import Instance, InstanceSpec
@@ -438,6 +439,23 @@ routes = Table(
     Column("id", Text, primary_key=True),
     Column("app", Text, ForeignKey("apps.name", ondelete="CASCADE"), nullable=False, index=True),
     Column("route", JsonDocument(Route), nullable=False),
+)
+
+firewall_rules = Table(
+    "firewall_rules",
+    metadata,
+    _app_key(),
+    Column("id", Text, primary_key=True),
+    Column("source_app", Text, ForeignKey("apps.name", ondelete="CASCADE"), index=True),
+    Column("rule", JsonDocument(FirewallRule), nullable=False),
+)
+
+firewall_states = Table(
+    "firewall_states",
+    metadata,
+    _app_key(),
+    Column("provider_id", Text, primary_key=True),
+    Column("state", JsonDocument(FirewallState), nullable=False),
 )
 
 app_meshes = Table(

@@ -7,20 +7,23 @@ from typing import Any, TypeVar
 from sqlalchemy import Connection, bindparam, delete, select, update
 
 from iarnet.errors import AlreadyExists, NotFound
-from iarnet.models.app_traffic import AppMesh, AppTraffic, BorrowedTraffic, select_traffic
+from iarnet.models.app_traffic import AppMesh, AppTraffic, BorrowedTraffic, restrict_services, select_traffic
+from iarnet.models.firewall import FirewallRule
 from iarnet.models.traffic import Endpoint, EndpointState, Route, Service
 from iarnet.store import tables
 from iarnet.store.app_names import describe_holder
 from iarnet.store.database import Database
 from iarnet.store.statements import delete_rows, select_rows, upsert_row
 
-_AppScoped = TypeVar("_AppScoped", Service, Endpoint, Route)
+_AppScoped = TypeVar("_AppScoped", Service, Endpoint, Route, FirewallRule)
 
 # Results are sorted in Python, because the database's text order depends on its locale.
 _SERVICES = select(tables.services.c.service)
 _ENDPOINTS = select(tables.endpoints.c.endpoint)
 _ROUTES = select(tables.routes.c.route)
 _MESHES = select(tables.app_meshes)
+_FIREWALL_RULES = select(tables.firewall_rules.c.rule)
+_FIREWALL_STATES = select(tables.firewall_states.c.state)
 _BORROWED = select(tables.borrowed_traffic.c.traffic)
 _ROUTE_HOLDER = select(tables.routes.c.app)
 _VERSION = select(tables.traffic_version.c.version)
@@ -163,7 +166,7 @@ def increment_traffic_version(connection: Connection) -> None:
 def _set_services(connection: Connection, app: str, provider_id: str, services: Sequence[Service]) -> None:
     scope = {"app": app, "provider_id": provider_id}
     delete_rows(connection, tables.services, **scope)
-    for service in services:
+    for service in restrict_services(services, ()):
         key = {"provider_id": provider_id, "name": service.name}
         upsert_row(connection, tables.services, key, {"app": app, "service": service})
     connection.execute(_DELETE_ORPHANED_ENDPOINTS, {"served": {service.component for service in services}, **scope})
@@ -208,10 +211,23 @@ def _list_app_traffic(connection: Connection, provider_id: str, app: str | None 
     services = _group_by_app(_list_services(connection, app, None))
     endpoints = _group_by_app(_list_endpoints(connection, app, None))
     routes, meshes = _group_by_app(_list_routes(connection, app)), _list_meshes(connection, app)
+    rules = _group_by_app(select_rows(connection, _FIREWALL_RULES, app=app).scalars())
     found = {
-        name: select_traffic(provider_id, services[name], endpoints[name], routes[name], meshes.get(name))
+        name: select_traffic(
+            provider_id,
+            restrict_services(services[name], rules[name]),
+            endpoints[name],
+            routes[name],
+            meshes.get(name),
+        )
         for name in services.keys() | endpoints.keys() | routes.keys()
     }
+    if any(rules.values()):
+        for state in select_rows(connection, _FIREWALL_STATES, app=app, provider_id=provider_id).scalars():
+            # A link ends with its rule, even if the controller has not updated the state yet.
+            links = tuple(link for link in state.links if any(rule.id == link.rule_id for rule in rules[state.app]))
+            if links and state.app in found and not found[state.app].is_ingress_only:
+                found[state.app] = found[state.app].model_copy(update={"links": links})
     if app not in found:
         borrowed = select_rows(connection, _BORROWED, name=app, provider_id=provider_id).scalars()
         found = {each.name: each.traffic for each in borrowed} | found

@@ -23,6 +23,7 @@ from iarnet.models.source import GitSource
 from iarnet.models.traffic import PENDING_ADDRESS, PENDING_PUBLIC_HOST, Service
 from iarnet.models.tunnels import AppTunnels, Participant, TunnelGateway
 from iarnet.providers.kubernetes import kinds
+from iarnet.providers.kubernetes.cluster import is_load_balancer
 from iarnet.providers.kubernetes.gateway import KubernetesGateway
 from iarnet.providers.kubernetes.gateway_pods import ClusterGatewayPods
 from iarnet.providers.kubernetes.images import PodImage
@@ -31,6 +32,7 @@ from iarnet.providers.kubernetes.traffic_manifests import Backend
 from iarnet.store.sql import SqlStore
 from tests.contract.kubernetes_harness import CLUSTER_TIMEOUT_S, KubernetesHarness, kubernetes_harness
 from tests.contract.provider_harness import PlainSecrets
+from tests.contract.store.test_firewall import build_rule
 from tests.kubernetes_cluster import KubernetesCluster
 from tests.stores import new_store
 
@@ -244,6 +246,44 @@ async def test_a_load_balancers_address_reaches_the_pod_and_survives_a_stop(
         await rig.store.apps.set_status(harness.app, "deleting")
         await rig.serve()
         assert await rig.list(kinds.SERVICE) == []
+
+
+async def test_firewall_rules_become_network_policies_and_source_ranges(
+    kube: KubernetesCluster, tmp_path: Path
+) -> None:
+    """The test cluster does not enforce policies, so this shows only that its API server accepts them."""
+    async with open_rig(kube, tmp_path, service_type="LoadBalancer", network_policies=True) as rig:
+        app, id, firewall = rig.harness.app, rig.harness.provider.info.id, rig.store.firewall
+        await rig.store.apps.create("billing", GitSource(url="https://example.com/billing.git"))
+        rules = [
+            await firewall.add_rule(build_rule(app, kind="restrict-sources", sources=["203.0.113.0/24"])),
+            await firewall.add_rule(
+                build_rule(app, kind="allow-app", source_app="billing", component="web", port=8080)
+            ),
+            await firewall.add_rule(build_rule(app, kind="deny-egress")),
+        ]
+        location = {"provider_id": id, "address": PENDING_ADDRESS, "subnet": "", "is_native": True}
+        await rig.store.traffic.set_services(
+            app, id, [Service(app=app, component="web", port=8080, host_port=80, **location)]
+        )
+        await rig.gateway.refresh(app, CLUSTER_TIMEOUT_S)
+        public = (await rig.wait_for_service(is_load_balancer))["spec"]
+        assert (public["loadBalancerSourceRanges"], public["externalTrafficPolicy"]) == (["203.0.113.0/24"], "Local")
+        policies = [each["spec"] for each in await rig.list(kinds.NETWORK_POLICY)]
+        sources = [peer for each in policies for rule in each.get("ingress", ()) for peer in rule["from"]]
+        assert {"ipBlock": {"cidr": "203.0.113.0/24"}} in sources
+        assert {peer["podSelector"]["matchLabels"]["iarnet.app"] for peer in sources if "podSelector" in peer} == {
+            app,
+            "billing",
+        }
+        assert [each["policyTypes"] for each in policies].count(["Egress"]) == 1
+
+        for rule in rules:
+            await firewall.delete_rule(app, rule.id)
+        await rig.gateway.refresh(app, CLUSTER_TIMEOUT_S)
+        (public,) = (each["spec"] for each in await rig.list(kinds.SERVICE) if is_load_balancer(each))
+        assert ("loadBalancerSourceRanges" in public, public["externalTrafficPolicy"]) == (False, "Cluster")
+        assert len(await rig.list(kinds.NETWORK_POLICY)) == len(policies) - 2
 
 
 async def test_a_load_balancer_without_an_address_is_refused(kube: KubernetesCluster, tmp_path: Path) -> None:

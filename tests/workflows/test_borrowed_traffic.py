@@ -14,6 +14,7 @@ from iarnet.errors import GatewayRefused, InvalidInput, PayloadTooLarge, StaleEp
 from iarnet.gateway.peer import PeerGateway
 from iarnet.models.app_traffic import AppTraffic
 from iarnet.models.component import HealthCheck
+from iarnet.models.firewall import AppLink
 from iarnet.models.instance import Instance
 from iarnet.models.network import Member
 from iarnet.models.peer_traffic import CONFIGURE_GATEWAY, QUERY_GATEWAY, ConfigureRequest, QueryRequest, QueryResponse
@@ -109,6 +110,18 @@ async def _borrow(node: OwnerNode, name: str, store: SqlStore, methods: PeerMeth
     await gateway.admit_endpoint(borrower.instance)
     await until(borrower.is_served)
     return borrower
+
+
+async def test_links_open_only_in_the_callers_own_networks(lender: Lender) -> None:
+    ann, victim = lender.ann, lender.bob.service
+    own = await (await lender.node.get_scope("ann")).provider.ensure_network("billing")
+    await (await lender.node.get_scope("bob")).provider.ensure_network("blog")
+    forged = victim.model_dump(include={"address", "subnet", "bridge", "component", "port"})
+    links = [AppLink(rule_id=source, source=source, access_port=61000, **forged) for source in ("billing", "blog")]
+    await ann.configure(AppTraffic(services=(ann.service,), links=tuple(links)))
+    stored = await lender.node.store.traffic.list_app_traffic(LOCAL_PROVIDER_ID)
+    opened = [(link.source, link.address, link.bridge) for traffic in stored.values() for link in traffic.links]
+    assert opened == [("billing", own.addresses[0], own.bridge)]
 
 
 async def test_borrowers_with_the_same_names_stay_apart(lender: Lender) -> None:

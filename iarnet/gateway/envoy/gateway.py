@@ -8,7 +8,7 @@ import structlog
 
 from iarnet.errors import GatewayRefused
 from iarnet.gateway.base import no_tunnels_error
-from iarnet.gateway.envoy.config.listeners import listener_addresses
+from iarnet.gateway.envoy.config.listeners import ListenerAddress, link_addresses, listener_addresses
 from iarnet.gateway.envoy.config.resources import LISTENER_TYPE, ROUTES_TYPE, XdsResources, build_xds_resources
 from iarnet.gateway.envoy.config.virtual_hosts import AppXdsResources
 from iarnet.gateway.envoy.domains import IngressDomainSync
@@ -141,13 +141,13 @@ class EnvoyGateway(StoredGateway):
         }
 
     async def service_bind_errors(self, app: str = "") -> dict[str, str]:
-        """Return an error for each service whose listener Envoy rejected."""
+        """Return an error for each service and each link whose listener Envoy rejected."""
         configs = {app: self._state.get_applied(app)} if app else self._state.applied
         return {
-            bind.service.name: f"cannot open port {bind.port}: {reason}"
+            key: f"cannot open port {bind.port}: {reason}"
             for name, config in configs.items()
             if (rejected := self._ads.rejected_resources(name))
-            for bind in listener_addresses(config.services, self._publish_address)
+            for key, bind in self._list_listeners(name, config)
             if (reason := rejected.get((LISTENER_TYPE, bind.name)))
         }
 
@@ -203,6 +203,11 @@ class EnvoyGateway(StoredGateway):
     def _on_healthy(self, endpoint: Endpoint, service: Service) -> None:
         self._health_events.mark_healthy(HealthCheckTarget(service.name, endpoint.address))
 
+    def _list_listeners(self, app: str, config: AppTrafficConfig) -> list[tuple[str, ListenerAddress]]:
+        """Return an app's listeners, each with the name of its service or link."""
+        own = [(bind.service.name, bind) for bind in listener_addresses(config.services, self._publish_address)]
+        return own + [(x.get_name(app), bind) for x in config.links for bind in link_addresses(config.services, x)]
+
     async def _list_services(self) -> list[Service]:
         return [service for config in self._delivered.values() for service in config.services]
 
@@ -237,6 +242,7 @@ class EnvoyGateway(StoredGateway):
             has_domains=config.has_domains,
             health_log=self._health_log,
             access_log=self._access_log,
+            links=config.links,
             tunnels=self._tunnels.exclude_revoked(config.tunnels) if self._tunnels else None,
         )
 

@@ -11,6 +11,7 @@ from pydantic import TypeAdapter, ValidationError
 from iarnet.docker_engine.image_ownership import BORROWED_IMAGE_PREFIX
 from iarnet.models.container import ContainerOptions, is_ipv4_address
 from iarnet.models.devices import DeviceGrant, DeviceGrants
+from iarnet.models.firewall import GATEWAY_HOST
 from iarnet.models.instance import Instance, InstanceSpec, InstanceState, PortBinding
 from iarnet.models.listen_address import select_listen_address
 from iarnet.providers.container_inputs import VolumeMount, normalize_path
@@ -29,6 +30,7 @@ PORTS_LABEL = "iarnet.ports"
 VOLUMES_LABEL = "iarnet.volumes"
 IMAGE_LABEL = "iarnet.image"
 DEVICES_LABEL = "iarnet.devices"
+BANDWIDTH_LABEL = "iarnet.bandwidth"
 
 INTERNAL_DIRECTORY = "/.iarnet"
 """The directory in a container below which volumes are mounted that the program does not use."""
@@ -72,6 +74,7 @@ def instance_labels(spec: InstanceSpec) -> dict[str, str]:
         SPEC_LABEL: spec.spec_hash,
         PORTS_LABEL: ",".join(_port_key(p) for p in spec.ports),
         DEVICES_LABEL: _GRANTS.dump_json(spec.devices).decode() if spec.devices else "",
+        **({BANDWIDTH_LABEL: str(spec.container.bandwidth_bps)} if spec.container.bandwidth_bps else {}),
     }
 
 
@@ -246,6 +249,7 @@ def _network_options(spec: InstanceSpec, names: DockerNames, addresses: Mapping[
     gateway_hosts = {
         name: addresses[index] for name, index in spec.gateway_hosts.items() if not is_ipv4_address(name)
     }
+    gateway_hosts |= {GATEWAY_HOST: addresses[0]} if addresses else {}
     return {
         "NetworkMode": names.network(spec.app, spec.network_project),
         "ExtraHosts": [f"{name}:{address}" for name, address in (options.extra_hosts | gateway_hosts).items()],

@@ -79,6 +79,7 @@ def _detected_fields(
         gpu=has_nvidia_runtime(info),
         gateway=gateway,
         tunnels=gateway,
+        firewall=("allow-app", "restrict-sources", "deny-egress") if gateway else (),
         lowest_port=lowest_port,
         port_forwarding=port_forwarding,
         disk_limit="measured",

@@ -26,8 +26,12 @@ class DockerNames:
         return f"iarnet-{app}.{self.owner}" if project == DEFAULT_PROJECT else f"iarnet-{app}_{project}.{self.owner}"
 
     def route_container(self, app: str) -> str:
-        """Return the name of the short-lived container that adds an application's service addresses."""
+        """Return the name of the short-lived container that changes an application's bridge."""
         return f"iarnet-route.{self.owner}.{app}"
+
+    def bandwidth_container(self, instance: str) -> str:
+        """Return the name of the short-lived container that limits an instance's bandwidth."""
+        return f"iarnet-bandwidth.{self.owner}.{instance}"
 
     def volume(self, app: str, component: str, volume: str) -> str:
         """Return the name of a component's volume."""

@@ -117,6 +117,11 @@ class DockerNetworks:
             await self._routes.ensure(app, network.services, network.bridge)
         return AppNetwork(subnet=network.subnet, addresses=addresses, bridge=network.bridge)
 
+    async def find(self, app: str) -> AppNetwork | None:
+        """Return the application's network with its first service address, or None if it does not exist."""
+        found = await self._inspect(self._names.network(app))
+        return AppNetwork(subnet=found.subnet, addresses=(found.address,), bridge=found.bridge) if found else None
+
     async def restore_addresses(self, app: str, used: Iterable[str]) -> None:
         """Add the route again if one of the `used` addresses needs it. A restart of the host removes routes."""
         network = await self._inspect(self._names.network(app))

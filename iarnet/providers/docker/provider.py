@@ -26,6 +26,7 @@ from iarnet.errors import (
 )
 from iarnet.models.component import HealthCheck
 from iarnet.models.edge import DependencyCondition
+from iarnet.models.firewall import EgressPolicy
 from iarnet.models.image import can_execute
 from iarnet.models.instance import Instance, InstanceSpec, ListeningSocket, LogLine, LogQuery, ProbeResult
 from iarnet.models.project import DEFAULT_PROJECT
@@ -39,6 +40,7 @@ from iarnet.providers.base import ByteStream, ImageSource, SecretReader
 from iarnet.providers.container_inputs import rewrite_fixed_addresses
 from iarnet.providers.devices.inventory import DeviceInventory
 from iarnet.providers.docker import disk_usage, events, exec, logs, task_files
+from iarnet.providers.docker.bandwidth import BandwidthLimiter
 from iarnet.providers.docker.borrowed_images import BorrowedImages
 from iarnet.providers.docker.container_files import ContainerFileCopier
 from iarnet.providers.docker.container_spec import (
@@ -54,6 +56,7 @@ from iarnet.providers.docker.container_spec import (
     list_image_volume_paths,
 )
 from iarnet.providers.docker.devices import EngineDevices
+from iarnet.providers.docker.egress_filter import apply_egress_filter
 from iarnet.providers.docker.engine_info import check_engine_health, parse_architecture
 from iarnet.providers.docker.fencing import EpochFence
 from iarnet.providers.docker.gateway_container import (
@@ -66,6 +69,7 @@ from iarnet.providers.docker.images import ImageFetcher
 from iarnet.providers.docker.inventory import ResourceInventory, container_names, is_instance_container
 from iarnet.providers.docker.local_routes import LocalRoutes
 from iarnet.providers.docker.names import DockerNames
+from iarnet.providers.docker.netlink import NetlinkClient
 from iarnet.providers.docker.network import DockerNetworks
 from iarnet.providers.docker.port_forwarding import connect_container
 from iarnet.providers.docker.ports import HostPortChecker
@@ -109,7 +113,7 @@ class DockerProvider:
         gateway_image: Base image of a gateway container on the engine; None disables it.
         allowlist: The private registries from which applications' images may be pulled.
         credentials: Finds the stored credentials of registries. A borrower's partition has none.
-        route_image: Image with Perl that adds service addresses where this process can't.
+        route_image: Image with Perl that changes network interfaces where this process can't.
         image_policy: Set if `owner` is a borrower, whose images are kept apart (see `BorrowedImages`).
         devices: The devices of the engine's machine, if that is this one.
         clock: Returns the Unix time in seconds.
@@ -161,7 +165,9 @@ class DockerProvider:
         self.borrowed_images = (
             BorrowedImages(self._slow_engine, owner, image_policy, allowlist) if image_policy else None
         )
-        self._routes = LocalRoutes(self._engine, self._images, self._names, route_image)
+        self._netlink = NetlinkClient(self._engine, self._images, owner, route_image)
+        self._routes = LocalRoutes(self._engine, self._netlink, self._names)
+        self._bandwidth = BandwidthLimiter(self._engine, self._netlink, self._names)
         self._networks = DockerNetworks(self._engine, self._names, network_pool, self._routes)
         self._stopper = ContainerStopper(self._slow_engine, clock)
         self.gateway_container = self._new_gateway_container()
@@ -203,6 +209,16 @@ class DockerProvider:
             network = await self._networks.ensure(app, address_count, network_size, project)
             fault_injection.crash_if_fault_armed("network.created")
             return network
+
+    async def find_network(self, app: str) -> AppNetwork | None:
+        """Return the application's bridge network, if it exists."""
+        return await self._networks.find(app)
+
+    async def restrict_egress(self, app: str, policy: EgressPolicy | None) -> None:
+        """Replace the packet filter on the application's bridge."""
+        async with self._lock(f"network of {app}"):
+            if network := await self._networks.find(app):
+                await apply_egress_filter(self._netlink, self._names.route_container(app), network, policy)
 
     async def remove(self, name: str, epoch: int) -> bool:
         """Stop and remove the container, keeping volumes that may hold data. Return whether it was killed."""
@@ -291,7 +307,7 @@ class DockerProvider:
             await self._restore_addresses(found)
             async with self._start_slots:
                 await self._engine.call(lambda c: c.start(found["Id"]))
-            return instance_from_container(await self._require_container(name), self.info.id)
+            return await self._limit_bandwidth(await self._require_container(name))
 
     async def inspect(self, name: str) -> Instance | None:
         """Return the state of the instance's container, or None if it is missing or unmanaged."""
@@ -358,11 +374,15 @@ class DockerProvider:
         """Stream the engine's container events for the owner's instances."""
         # A restart of the engine's host ends the stream, so routes are known to exist only while it is open.
         self._routes.forget()
+        limiter = asyncio.create_task(self._bandwidth.run())
         try:
             async with aclosing(events.stream_events(self._engine, self.info.id, owner)) as stream:
                 async for event in stream:
+                    if event.kind == "started":
+                        self._bandwidth.notify_started()
                     yield event
         finally:
+            limiter.cancel()
             self._routes.forget()
 
     async def is_host_port_free(self, port: int, protocol: str = "tcp", *, published: bool = True) -> bool:
@@ -462,7 +482,7 @@ class DockerProvider:
             )
         existing = instance_from_container(found, self.info.id)
         if found["State"]["Running"] or spec.is_completed_by(existing):
-            return existing
+            return await self._limit_bandwidth(found)
         # The devices of an earlier grant may belong to another instance by now.
         if found["State"]["Status"] in _UNSTARTABLE_STATES or spec.devices not in ((), existing.devices):
             await self._remove_container(found["Id"])
@@ -588,7 +608,16 @@ class DockerProvider:
             except IarnetError as e:
                 raise await self._explain_start_error(spec, e) from e
             fault_injection.crash_if_fault_armed("container.started")
-        return instance_from_container(await self._require_container(spec.name), self.info.id)
+        return await self._limit_bandwidth(await self._require_container(spec.name))
+
+    async def _limit_bandwidth(self, container: dict[str, Any]) -> Instance:
+        """Throttle a started container, and return its instance. One that cannot be throttled is stopped."""
+        try:
+            await self._bandwidth.ensure(container)
+        except IarnetError:
+            await self._stopper.stop(container)
+            raise
+        return instance_from_container(container, self.info.id)
 
     async def _explain_start_error(self, spec: InstanceSpec, error: IarnetError) -> IarnetError:
         port = parse_conflicting_port(error)
@@ -628,6 +657,7 @@ class DockerProvider:
         found = await self._engine.inspect_container(id)
         if found is None:
             return
+        await self._bandwidth.forget(found)
         # `v` removes all anonymous volumes. The requested ones hold copies of configuration and secret files, but any
         # other may hold data.
         only_files = not has_implicit_volumes(found)

@@ -14,6 +14,7 @@ from iarnet.errors import (
     NotFound,
     translate_gateway_errors,
 )
+from iarnet.models.app_traffic import restrict_services
 from iarnet.models.domains import Domain
 from iarnet.models.instance import Instance, InstanceSpec
 from iarnet.models.traffic import (
@@ -271,10 +272,12 @@ class KubernetesGateway:
         self, app: str, services: Sequence[Service], objects: TrafficObjects
     ) -> dict[str, GatewayRefused]:
         builder, specs = self._create_builder(app), await self._list_specs(app)
+        rules = await self._store.firewall.list_rules(app)
+        services = restrict_services(services, rules)
         staying = [spec for spec in specs if spec.name not in self._leaving.get(app, ())]
         backends = await self.select_backends(app) if self.select_backends else {}
         domains = await self._list_domains(app, services)
-        refusals = {d.host: refusal for d in domains if (refusal := self._check_domain(d))}
+        refusals = {d.host: refusal for d, s in domains.items() if (refusal := self._check_domain(d, s))}
         routed = {d: s for d, s in domains.items() if d.host not in refusals}
         ingresses: dict[str, list[Object]] = {}
         for domain, service in routed.items():
@@ -287,6 +290,7 @@ class KubernetesGateway:
         if services or specs:
             await ensure_namespace(self._cluster, app)
             manifests += builder.build_network_policies(s for s in services if s.host_port or s in routed.values())
+            manifests += builder.build_firewall_policies(rules, await self._store.firewall.list_rules(source_app=app))
         kept = [] if services or specs else await self._list_parked_load_balancers(app, objects)
         await objects.delete_obsolete(
             app, [*manifests, *kept, *(each for pair in ingresses.values() for each in pair)]
@@ -325,8 +329,10 @@ class KubernetesGateway:
         domains = await self._store.domains.list(app)
         return {domain: service for domain in domains if (service := find_domain_service(domain, services))}
 
-    def _check_domain(self, domain: Domain) -> GatewayRefused | None:
-        if domain.redirect_to:
+    def _check_domain(self, domain: Domain, service: Service) -> GatewayRefused | None:
+        if service.allowed_sources:
+            problem, hint = "restrict sources", "Remove the firewall rule, or use the published port."
+        elif domain.redirect_to:
             problem, hint = "redirect to another domain", "Add the domain without a redirect."
         elif domain.certificate == "acme":
             problem, hint = "answer this node's ACME challenges", "Upload a certificate, or use the kind `internal`."

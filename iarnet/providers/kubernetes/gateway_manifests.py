@@ -10,6 +10,7 @@ from iarnet.providers.kubernetes.images import PodImage
 from iarnet.providers.kubernetes.kinds import Object
 from iarnet.providers.kubernetes.names import CONTAINER_NAME, GATEWAY_LABEL, KubernetesNames, build_port_name
 from iarnet.providers.kubernetes.pod_network import DEFAULT_DRAIN_S
+from iarnet.providers.kubernetes.traffic_manifests import build_source_rule
 
 UPSTREAM_LABELS = {GATEWAY_LABEL: "upstream"}
 """Marks the Services through which the gateway pod reaches single instances."""
@@ -97,16 +98,20 @@ class GatewayManifests:
         spec = {"type": self._options.service_type, "selector": self.selector, "ports": [port], **_IPV4_ONLY}
         return self._build("v1", "Service", {"spec": spec})
 
-    def build_network_policy(self, published: Mapping[int, str]) -> Object:
+    def build_network_policy(self, published: Mapping[int, Service]) -> Object:
         """Build the policy that admits only the application's pods, except to the tunnel port and to `published`.
 
         Args:
-            published: The transport of each listener that serves a published port, by the pod's port.
+            published: The service of each listener that serves a published port, by the pod's port.
         """
-        ports = [{"port": port, "protocol": transport.upper()} for port, transport in sorted(published.items())]
+        ports: dict[tuple[str, ...], list[Object]] = {(): [{"port": TUNNEL_PORT, "protocol": "TCP"}]}
+        for port, service in sorted(published.items()):
+            ports.setdefault(service.allowed_sources, []).append(
+                {"port": port, "protocol": service.transport.upper()}
+            )
         rules = [
             {"from": [{"podSelector": {"matchLabels": self._names.selector(self._app)}}]},
-            {"ports": [{"port": TUNNEL_PORT, "protocol": "TCP"}, *ports]},
+            *(build_source_rule(sources, each) for sources, each in ports.items()),
         ]
         spec = {"podSelector": {"matchLabels": self.selector}, "policyTypes": ["Ingress"], "ingress": rules}
         return self._build("networking.k8s.io/v1", "NetworkPolicy", {"spec": spec})

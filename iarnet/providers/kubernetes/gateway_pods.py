@@ -129,7 +129,7 @@ class ClusterGatewayPods:
     async def connect(self, app: str, traffic: AppTraffic) -> dict[str, str]:
         """Apply the NetworkPolicy and the upstream Services, and return their cluster IPs by instance name."""
         manifests, ports = self._describe(app), assign_listener_ports(traffic.services)
-        published = {ports[s.name]: s.transport for s in traffic.services if s.host_port}
+        published = {ports[s.name]: s for s in traffic.services if s.host_port}
         upstreams = {
             endpoint.instance: manifests.build_upstream(endpoint.instance, services)
             for endpoint in traffic.endpoints

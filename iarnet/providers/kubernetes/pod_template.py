@@ -123,7 +123,7 @@ def build_pod_template(
     user_labels = {"iarnet.labels": json.dumps(spec.container.labels)} if spec.container.labels else {}
     metadata = {
         "labels": names.instance_labels(spec) | volume_labels | {ADMITTED_LABEL: "true"},
-        "annotations": {NAME_ANNOTATION: spec.name} | user_labels,
+        "annotations": {NAME_ANNOTATION: spec.name} | user_labels | _build_bandwidth_annotations(spec),
     }
     return {"metadata": metadata, "spec": _omit_empty(pod)}
 
@@ -168,6 +168,12 @@ def _list_memory_directories(spec: InstanceSpec) -> dict[str, str | None]:
 
     shared_memory = {"/dev/shm": str(spec.container.shm_bytes)} if spec.container.shm_bytes else {}
     return {**shared_memory, **{path: parse_size(text) for path, text in spec.container.tmpfs.items()}}
+
+
+def _build_bandwidth_annotations(spec: InstanceSpec) -> dict[str, str]:
+    """Return the annotations of the CNI `bandwidth` plugin, in bits per second. Other plugins may ignore them."""
+    limit = spec.container.bandwidth_bps
+    return {f"kubernetes.io/{direction}-bandwidth": str(limit) for direction in ("ingress", "egress") if limit}
 
 
 def _build_resources(spec: InstanceSpec, gpu_resource: str) -> Object:

@@ -20,6 +20,10 @@ class NativeServicesMixin:
         """Return whether a Service can have exactly this name, so that cluster DNS resolves it."""
         return self.cluster.names.service(app, component) == component
 
+    def get_service_host(self, app: str, component: str) -> str:
+        """Return the name of a component's Service that cluster DNS resolves in every namespace."""
+        return f"{self.cluster.names.service(app, component)}.{self.cluster.names.namespace(app)}.svc"
+
     async def get_public_host(self) -> str:
         """Return the host of node ports, "" if it is unknown, or `PENDING_PUBLIC_HOST` for load balancers."""
         if self.cluster.options.service_type == "LoadBalancer":
@@ -50,7 +54,12 @@ class NativeServicesMixin:
 def describe_networking(options: KubernetesOptions) -> dict[str, object]:
     """Return the fields of `ProviderCapabilities` that describe a cluster's networking."""
     port_range = NODE_PORT_RANGE if options.service_type == "NodePort" else None
-    return {"native_services": True, "publish_ports": True, "app_networks": False, "host_port_range": port_range}
+    firewall = ["allow-app"]
+    if options.network_policies:
+        # A node port hides the client's address unless it is reached on the pod's own node.
+        firewall += ["deny-egress"] if port_range else ["restrict-sources", "deny-egress"]
+    networking = {"native_services": True, "publish_ports": True, "app_networks": False}
+    return networking | {"host_port_range": port_range, "firewall": tuple(firewall)}
 
 
 async def find_node_address(cluster: Cluster) -> str:

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 
 from iarnet.config.kubernetes import KubernetesOptions
 from iarnet.models.domains import Domain
+from iarnet.models.firewall import FirewallRule, select_rules
 from iarnet.models.instance import InstanceSpec
 from iarnet.models.traffic import HTTP_PROTOCOLS, PENDING_ADDRESS, Service
 from iarnet.providers.kubernetes import kinds
@@ -14,6 +15,7 @@ from iarnet.providers.kubernetes.kinds import Kind, Object
 from iarnet.providers.kubernetes.names import (
     ADDRESS_INDEX_LABEL,
     ADMITTED_LABEL,
+    GATEWAY_LABEL,
     TRAFFIC_LABEL,
     KubernetesNames,
     build_port_name,
@@ -21,6 +23,9 @@ from iarnet.providers.kubernetes.names import (
 
 # https://kubernetes.io/docs/concepts/services-networking/service/#application-protocol
 _APP_PROTOCOLS = {"http": "http", "grpc": "kubernetes.io/h2c", "websocket": "kubernetes.io/ws"}
+_NAMESPACE_NAME_LABEL = "kubernetes.io/metadata.name"
+_CLUSTER_DNS = {"namespaceSelector": {"matchLabels": {_NAMESPACE_NAME_LABEL: "kube-system"}}}
+_DNS_PORT = 53
 
 
 @dataclass(frozen=True)
@@ -64,6 +69,7 @@ class TrafficManifests:
             manifests.append(internal)
             if published := [self._build_public_port(port, backend) for port in ports if port.host_port]:
                 spec = {"type": self._options.service_type, "selector": selector, "ports": published}
+                spec |= _build_source_options([port for port in ports if port.host_port])
                 manifests.append(
                     self._build(kinds.SERVICE, self.name_public_service(component), component, spec=spec)
                 )
@@ -100,10 +106,50 @@ class TrafficManifests:
         with the same port number apart.
         """
         own_pods = {"podSelector": {"matchLabels": self._names.selector(self._app)}}
-        policies = [self._build_policy("", {"from": [own_pods]})]
+        policies = [self._build_policy(self._names.app_object(self._app), "", ingress=[{"from": [own_pods]}])]
         for component, services in _group_by_component(exposed).items():
-            ports = [{"port": service.port, "protocol": service.transport.upper()} for service in services]
-            policies.append(self._build_policy(component, {"ports": ports}))
+            rules = [
+                build_source_rule(
+                    cidrs, [_build_policy_port(s.port, s.transport) for s in services if s.allowed_sources == cidrs]
+                )
+                for cidrs in sorted({service.allowed_sources for service in services})
+            ]
+            policies.append(self._build_policy(self.name_public_service(component), component, ingress=rules))
+        return policies
+
+    def build_firewall_policies(self, rules: Sequence[FirewallRule], grants: Sequence[FirewallRule]) -> list[Object]:
+        """Build the policies for the `allow-app` and `deny-egress` rules.
+
+        Args:
+            rules: The application's rules.
+            grants: The `allow-app` rules of other applications whose source it is.
+        """
+        policies = [
+            self._build_policy(
+                self._names.app_object(self._app, "firewall", rule.id),
+                rule.component or "",
+                ingress=[
+                    {"from": [self._select_pods(rule.source_app or "")], "ports": _list_policy_ports(rule.port)}
+                ],
+            )
+            for rule in select_rules(rules, "allow-app")
+        ]
+        if select_rules(rules, "deny-egress"):
+            egress = [
+                {"to": [self._select_pods(self._app)]},
+                {"to": [_CLUSTER_DNS], "ports": _list_policy_ports(_DNS_PORT)},
+                *(
+                    {
+                        "to": [self._select_pods(each.app, each.component or "")],
+                        "ports": _list_policy_ports(each.port),
+                    }
+                    for each in grants
+                ),
+            ]
+            policy = self._build_policy(self._names.app_object(self._app, "egress"), "", egress=egress)
+            # The gateway pod dials the tunnels of other providers.
+            policy["spec"]["podSelector"]["matchExpressions"] = [{"key": GATEWAY_LABEL, "operator": "DoesNotExist"}]
+            policies.append(policy)
         return policies
 
     def build_disruption_budgets(self, specs: Iterable[InstanceSpec]) -> list[Object]:
@@ -155,19 +201,30 @@ class TrafficManifests:
         field = "nodePort" if self._options.service_type == "NodePort" else "port"
         return _build_port(service, backend) | {field: service.host_port}
 
-    def _build_policy(self, component: str, rule: Object) -> Object:
+    def _build_policy(self, name: str, component: str, **rules: Sequence[object]) -> Object:
+        """Build a NetworkPolicy with `ingress` or `egress` rules."""
         spec = {
             "podSelector": {"matchLabels": self._names.selector(self._app, component)},
-            "policyTypes": ["Ingress"],
-            "ingress": [rule],
+            "policyTypes": [direction.capitalize() for direction in rules],
+            **rules,
         }
-        name = self.name_public_service(component) if component else self._names.app_object(self._app)
         return self._build(kinds.NETWORK_POLICY, name, component, spec=spec)
+
+    def _select_pods(self, app: str, component: str = "") -> Object:
+        return {
+            "namespaceSelector": {"matchLabels": {_NAMESPACE_NAME_LABEL: self._names.namespace(app)}},
+            "podSelector": {"matchLabels": self._names.selector(app, component)},
+        }
 
     def _build(self, kind: Kind, name: str, component: str, **body: object) -> Object:
         labels = self._names.labels(self._app, component) | {TRAFFIC_LABEL: self._provider_id}
         metadata = {"name": name, "namespace": self._names.namespace(self._app), "labels": labels}
         return {"apiVersion": kind.api_version, "kind": kind.name, "metadata": metadata, **body}
+
+
+def build_source_rule(sources: Sequence[str], ports: Sequence[Object]) -> Object:
+    """Build the ingress rule that opens ports to these CIDR blocks or, without any, to everyone."""
+    return {"ports": ports} | ({"from": [{"ipBlock": {"cidr": cidr}} for cidr in sources]} if sources else {})
 
 
 def build_task_policy(metadata: Object, spec: InstanceSpec, names: KubernetesNames) -> Object:
@@ -192,6 +249,27 @@ def _group_by_component(services: Iterable[Service]) -> dict[str, list[Service]]
     for service in sorted(services, key=lambda service: service.name):
         grouped[service.component].append(service)
     return grouped
+
+
+def _build_source_options(published: Sequence[Service]) -> Object:
+    """Return the fields of a load balancer whose ports have allowed sources.
+
+    Its ranges apply to all of its ports, and not to its node ports. The NetworkPolicy closes both gaps, for which the
+    pods must see the client's address.
+    """
+    if not any(service.allowed_sources for service in published):
+        return {}
+    ranges = sorted({cidr for service in published for cidr in service.allowed_sources})
+    is_all_restricted = all(service.allowed_sources for service in published)
+    return {"externalTrafficPolicy": "Local"} | ({"loadBalancerSourceRanges": ranges} if is_all_restricted else {})
+
+
+def _build_policy_port(port: int | None, transport: str) -> Object:
+    return {"port": port, "protocol": transport.upper()}
+
+
+def _list_policy_ports(port: int | None) -> list[Object]:
+    return [_build_policy_port(port, transport) for transport in ("tcp", "udp")]
 
 
 def _build_port(service: Service, backend: Backend | None) -> Object:

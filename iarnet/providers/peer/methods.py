@@ -14,6 +14,7 @@ from iarnet.models.component import HealthCheck
 from iarnet.models.container import MAX_STOP_GRACE_PERIOD_S
 from iarnet.models.devices import DeviceGrants, DeviceNeeds
 from iarnet.models.edge import DependencyCondition
+from iarnet.models.firewall import EgressPolicy
 from iarnet.models.image import IMAGE_NAME_PATTERN
 from iarnet.models.instance import Instance, InstanceSpec, ListeningSocket, LogLine, LogQuery, ProbeResult
 from iarnet.models.peer_workloads import MAX_PEER_TASKS
@@ -160,6 +161,18 @@ class NetworkArguments(Value):
     app: AppName
     address_count: int = Field(default=1, ge=0, le=65536)
     network_size: int = Field(default=0, ge=0, le=65536)
+
+
+class AppArguments(Value):
+    """Names an application."""
+
+    app: AppName
+
+
+class EgressArguments(AppArguments):
+    """The arguments of `EgressControl.restrict_egress`."""
+
+    policy: EgressPolicy | None = None
 
 
 class PortArguments(Value):
@@ -318,6 +331,19 @@ ENSURE_NETWORK = Call(
     lambda s, a: capabilities.require_app_networks(s.provider).ensure_network(a.app, a.address_count, a.network_size),
     120.0,
 )
+FIND_NETWORK = Call(
+    "provider.find_network",
+    AppArguments,
+    AppNetwork | None,
+    lambda s, a: capabilities.require_network_lookup(s.provider).find_network(a.app),
+)
+RESTRICT_EGRESS = Call(
+    "provider.restrict_egress",
+    EgressArguments,
+    None,
+    lambda s, a: capabilities.require_egress_control(s.provider).restrict_egress(a.app, a.policy),
+    120.0,
+)
 IS_HOST_PORT_FREE = Call(
     "provider.is_host_port_free",
     PortArguments,
@@ -351,6 +377,6 @@ CALLS: tuple[Call[Any, Any], ...] = (
     *(RESERVE_TASK, HOLD_ALLOCATION, WAIT_FOR_CAPACITY, PREEMPT),
     *(CHECK_HEALTH, CAPACITY, USAGE, DEPLOY, WAIT_READY, STOP, RESTART, REMOVE, RELEASE, INSPECT, LIST_INSTANCES),
     *(LIST_MANAGED_OBJECTS, REMOVE_MANAGED_OBJECT, MEASURE_VOLUMES, MEASURE_DISK, PROBE, LIST_LISTENERS),
-    *(LIST_IMAGE_VOLUME_PATHS, ENSURE_NETWORK, IS_HOST_PORT_FREE),
+    *(LIST_IMAGE_VOLUME_PATHS, ENSURE_NETWORK, FIND_NETWORK, RESTRICT_EGRESS, IS_HOST_PORT_FREE),
 )
 FEEDS: tuple[Feed[Any, Any], ...] = (LOGS, EVENTS)

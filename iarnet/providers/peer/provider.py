@@ -11,6 +11,7 @@ from pydantic import ValidationError
 from iarnet.errors import IarnetError, ImageUnavailable, ProviderRefused, ProviderUnavailable
 from iarnet.models.component import HealthCheck
 from iarnet.models.edge import DependencyCondition
+from iarnet.models.firewall import EgressPolicy
 from iarnet.models.instance import Instance, InstanceSpec, ListeningSocket, LogLine, LogQuery, ProbeResult
 from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.models.provider import ProviderEvent, ProviderHealth, ProviderInfo, UsageSample
@@ -108,6 +109,17 @@ class PeerProvider:
         if len(network.addresses) < address_count:
             raise invalid_reply_error(self.info.id, "the network has too few addresses")
         return network
+
+    async def find_network(self, app: str) -> AppNetwork | None:
+        """Return the application's network on the peer, if it exists."""
+        network = await self._call(methods.FIND_NETWORK, methods.AppArguments(app=app))
+        if network and not network.addresses:
+            raise invalid_reply_error(self.info.id, "the network has no address")
+        return network
+
+    async def restrict_egress(self, app: str, policy: EgressPolicy | None) -> None:
+        """Have the owner replace the filter of the application's network."""
+        await self._call(methods.RESTRICT_EGRESS, methods.EgressArguments(app=app, policy=policy))
 
     async def remove(self, name: str, epoch: int) -> bool:
         """Stop and remove the instance."""

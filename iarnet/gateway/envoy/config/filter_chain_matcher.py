@@ -5,6 +5,7 @@ Per-chain `filter_chain_match` rules would also work, but cost Envoy 3 kB more p
 Reference: https://www.envoyproxy.io/docs/envoy/v1.40.0/xds/type/matcher/v3/matcher.proto and the network inputs.
 """
 
+from collections.abc import Sequence
 from ipaddress import ip_network
 from typing import Any
 
@@ -42,13 +43,17 @@ def build_http_protocol_matcher(http: OnMatch, other: OnMatch | None) -> OnMatch
     return {"matcher": {"matcher_tree": tree, **({"on_no_match": other} if other else {})}}
 
 
-def build_source_subnet_matcher(subnet: str | None, then: OnMatch) -> OnMatch:
-    """Return a matcher that applies `then` to clients in `subnet` and rejects the rest; None allows all clients."""
-    if subnet is None:
+def build_cidr_range(cidr: str) -> dict[str, Any]:
+    """Convert a CIDR block to Envoy's `CidrRange`."""
+    network = ip_network(cidr)
+    return {"address_prefix": str(network.network_address), "prefix_len": {"value": network.prefixlen}}
+
+
+def build_source_subnet_matcher(subnets: Sequence[str], then: OnMatch) -> OnMatch:
+    """Return a matcher that applies `then` to clients in `subnets` and rejects the rest. Without any, all match."""
+    if not subnets:
         return then
-    network = ip_network(subnet)
-    cidr = {"address_prefix": str(network.network_address), "prefix_len": {"value": network.prefixlen}}
-    ranges = IPMatcher(range_matchers=[{"ranges": [cidr], "on_match": then}])
+    ranges = IPMatcher(range_matchers=[{"ranges": [*map(build_cidr_range, subnets)], "on_match": then}])
     tree = {
         "input": build_envoy_extension_config("source", SourceIPInput()),
         "custom_match": build_envoy_extension_config("ip", ranges),

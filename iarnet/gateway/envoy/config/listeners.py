@@ -38,8 +38,10 @@ from iarnet.gateway.envoy.config.filter_chain_matcher import (
     select_filter_chain,
     to_root_matcher,
 )
+from iarnet.gateway.envoy.config.source_restrictions import RBAC_FILTER
 from iarnet.gateway.envoy.config.stats_matcher import stats_inclusion_metadata
 from iarnet.gateway.envoy.config.typed_config import build_envoy_extension_config, pack_protobuf_any
+from iarnet.models.firewall import AppLink
 from iarnet.models.listen_address import select_listen_address
 from iarnet.models.traffic import HTTP_PROTOCOLS, Service
 
@@ -108,7 +110,7 @@ SOCKET_OPTIONS = [_REUSE_PORT, *KEEPALIVE_OPTIONS]
 class ListenerAddress:
     """A listener's address and port, and the service behind it.
 
-    A `published` listener accepts all clients, any other only those in the application's network.
+    A `published` listener accepts the service's allowed sources, any other only the clients in its subnet.
     """
 
     service: Service
@@ -117,9 +119,9 @@ class ListenerAddress:
     published: bool = False
 
     @property
-    def subnet(self) -> str | None:
-        """The subnet that clients must be in, or None if all may connect."""
-        return None if self.published else self.service.subnet
+    def subnets(self) -> tuple[str, ...]:
+        """The CIDR blocks that clients must be in. Empty if all may connect."""
+        return self.service.allowed_sources if self.published else (self.service.subnet,)
 
     @property
     def bridge(self) -> str:
@@ -159,6 +161,16 @@ def listener_addresses(services: Iterable[Service], publish_address: str) -> lis
                 names = f"{other.service.name}, {service.name}"
                 raise ValueError(f"{bind.address}:{bind.port} is requested by several services: {names}")
     return list(found.values())
+
+
+def link_addresses(services: Sequence[Service], link: AppLink) -> list[ListenerAddress]:
+    """Return the listener addresses at which another application reaches a port, one for each of its transports."""
+    location = {"subnet": link.subnet, "bridge": link.bridge}
+    return [
+        ListenerAddress(service.model_copy(update=location), link.address, link.access_port)
+        for service in services
+        if (service.component, service.port) == (link.component, link.port)
+    ]
 
 
 @lru_cache(maxsize=256)
@@ -232,7 +244,7 @@ def _filter_chains(bind: ListenerAddress, *, only_http: bool, log: Path | None) 
 def _with_matcher(bind: ListenerAddress, chains: list[dict[str, Any]], on_match: OnMatch) -> dict[str, Any]:
     return {
         "filter_chains": chains,
-        "filter_chain_matcher": to_root_matcher(build_source_subnet_matcher(bind.subnet, on_match)),
+        "filter_chain_matcher": to_root_matcher(build_source_subnet_matcher(bind.subnets, on_match)),
     }
 
 
@@ -255,7 +267,8 @@ def build_http_connection_manager(
         stat_prefix="http",
         # Routes are delivered separately (RDS), so changing them affects no connection.
         rds={"config_source": {"ads": {}, "resource_api_version": "V3"}, "route_config_name": routes},
-        http_filters=_http_filters(grpc=grpc),
+        # The filter is there even without restrictions, so that adding one also affects open connections.
+        http_filters=[*([RBAC_FILTER] if published else []), *_http_filters(grpc=grpc)],
         access_log=log,
         upgrade_configs=[{"upgrade_type": "websocket"}],
         http_protocol_options={
@@ -304,7 +317,7 @@ def _udp_proxy(bind: ListenerAddress) -> dict[str, Any]:
     to_service = {"action": build_envoy_extension_config("route", UdpRoute(cluster=cluster_name(bind.service)))}
     proxy = UdpProxyConfig(
         stat_prefix="udp",
-        matcher=to_root_matcher(build_source_subnet_matcher(bind.subnet, to_service)),
+        matcher=to_root_matcher(build_source_subnet_matcher(bind.subnets, to_service)),
         idle_timeout=timedelta(seconds=UDP_SESSION_TIMEOUT_S),
         upstream_socket_config=LARGEST_DATAGRAM,
     )

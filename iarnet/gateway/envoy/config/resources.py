@@ -16,7 +16,7 @@ from iarnet.gateway.envoy.config.clusters import (
     http1_cluster_name,
 )
 from iarnet.gateway.envoy.config.inbound_tunnels import build_inbound_cluster
-from iarnet.gateway.envoy.config.listeners import ListenerAddress, build_listener, listener_addresses
+from iarnet.gateway.envoy.config.listeners import ListenerAddress, build_listener, link_addresses, listener_addresses
 from iarnet.gateway.envoy.config.outbound_tunnels import (
     Tunnel,
     build_connect_pool,
@@ -25,7 +25,9 @@ from iarnet.gateway.envoy.config.outbound_tunnels import (
     locate_remote_endpoint,
 )
 from iarnet.gateway.envoy.config.routes import build_route_configuration
+from iarnet.gateway.envoy.config.source_restrictions import restrict_route_configuration
 from iarnet.gateway.envoy.config.tunnel_protocol import endpoint_key
+from iarnet.models.firewall import AppLink
 from iarnet.models.traffic import HTTP_PROTOCOLS, Endpoint, Route, Service
 from iarnet.models.tunnels import AppTunnels
 from iarnet.planning.route_resolution import ResolvedRoute, RouteResolver
@@ -56,6 +58,7 @@ def build_xds_resources(
     tunnels: AppTunnels | None = None,
     binds: Sequence[ListenerAddress] | None = None,
     upstreams: Mapping[str, str] | None = None,
+    links: Sequence[AppLink] = (),
 ) -> XdsResources:
     """Build the xDS resources of one app on one provider. The result does not depend on the order of the inputs.
 
@@ -74,6 +77,7 @@ def build_xds_resources(
         tunnels: The app's participants. The gateway's `TunnelSync` must have them first, because it supplies the key.
         binds: The listeners to open instead of those at the services' addresses and host ports.
         upstreams: The IP addresses to dial instead of the addresses of local endpoints, by instance name.
+        links: Further listeners, in the networks of other apps.
 
     Raises:
         ValueError: Two services share an address and port.
@@ -127,14 +131,20 @@ def build_xds_resources(
             built[ENDPOINTS_TYPE][http1_name] = build_load_assignment(
                 http1_name, service.port, instances, service.ejection, remote
             )
-    for bind in listener_addresses(services, publish_address) if binds is None else binds:
+    own_binds = listener_addresses(services, publish_address) if binds is None else binds
+    for bind in (*own_binds, *(each for link in links for each in link_addresses(services, link))):
         listener_routes = tuple(routes_by_service[bind.service.name])
         # A user-defined route declares the port to be HTTP, so other traffic must not bypass the route.
         built[LISTENER_TYPE][bind.name] = build_listener(
             bind, only_http=bind.http and bool(listener_routes), log=access_log
         )
         if bind.http:
-            built[ROUTES_TYPE][bind.name] = build_route_configuration(bind.name, bind.service, listener_routes)
+            configuration = build_route_configuration(bind.name, bind.service, listener_routes)
+            built[ROUTES_TYPE][bind.name] = (
+                restrict_route_configuration(configuration, bind.service, services)
+                if bind.published
+                else configuration
+            )
     return built
 
 

@@ -14,6 +14,7 @@ from iarnet.gateway.envoy.config.access_log import virtual_host_metadata
 from iarnet.gateway.envoy.config.clusters import http1_cluster_name
 from iarnet.gateway.envoy.config.listeners import ListenerAddress
 from iarnet.gateway.envoy.config.resources import CLUSTER_TYPE, ROUTES_TYPE, XdsResources
+from iarnet.gateway.envoy.config.source_restrictions import restrict_virtual_host
 from iarnet.models.domains import AcmeChallenge, Domain
 from iarnet.models.traffic import HTTP_PROTOCOLS, Service
 
@@ -138,6 +139,7 @@ class VirtualHostBuilder:
         configuration: Any = app_resources.routes[bind.name]
         copy = VirtualHost()
         copy.CopyFrom(configuration.virtual_hosts[0])
+        restrict_virtual_host(copy, service, app_resources.services)
         for action in (route.route for route in copy.routes):
             for target in (action, *action.request_mirror_policies):
                 if target.cluster:  # assigning an empty name would clear the weighted clusters

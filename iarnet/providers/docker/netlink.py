@@ -1,0 +1,155 @@
+"""Changes to network interfaces on an engine's host and in its containers. Message format: rtnetlink(7)."""
+
+import os
+import socket
+import struct
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from iarnet.docker_engine.client import DockerEngineClient, none_if_not_found
+from iarnet.errors import ImageUnavailable, ProviderError
+from iarnet.providers.docker.container_spec import OWNER_LABEL
+from iarnet.providers.docker.images import ImageFetcher
+
+_SCRIPT = Path(__file__).with_name("netlink.pl").read_text()
+_CONTAINER_TIMEOUT_S = 60
+
+_REQUEST_ACK = 0x1 | 0x4
+_REPLACE_CREATE = 0x100 | 0x400
+_HEADER = struct.Struct("=IHHII")
+_INTEGER = struct.Struct("=i")
+
+
+class NetlinkRequest(NamedTuple):
+    """A message, split where the index of an interface belongs."""
+
+    before: bytes
+    after: bytes
+
+
+class NetlinkChange(NamedTuple):
+    """Requests about one interface.
+
+    Attributes:
+        purpose: Completes "Cannot" in an error message.
+        interface: A name that exists only in the intended network namespace. On a host, that is a bridge.
+        requests: Sent in order, until one is refused.
+        index: The index that the requests refer to, if not that of `interface`.
+        result_file: A file in `/proc` or `/sys` whose content in that namespace is returned.
+    """
+
+    purpose: str
+    interface: str
+    requests: Sequence[NetlinkRequest] = ()
+    index: int = 0
+    result_file: str = os.devnull
+
+
+def build_request(kind: int, before: bytes, after: bytes = b"", *, creates: bool = True) -> NetlinkRequest:
+    """Add the header to the parts of a message's body. With `creates`, an existing object is replaced."""
+    length = _HEADER.size + len(before) + _INTEGER.size + len(after)
+    flags = _REQUEST_ACK | (_REPLACE_CREATE if creates else 0)
+    return NetlinkRequest(_HEADER.pack(length, kind, flags, 1, 0) + before, after)
+
+
+def build_attribute(kind: int, payload: bytes) -> bytes:
+    """Return an attribute, padded to four bytes."""
+    return struct.pack("=HH", 4 + len(payload), kind) + payload + bytes(-len(payload) % 4)
+
+
+class NetlinkClient:
+    """Sends requests on one engine's host.
+
+    The node sends them itself if it may. Otherwise a short-lived helper container of `image`, which must contain
+    Perl, sends them. Callers name that container, and serialize their calls for one name.
+    """
+
+    def __init__(self, engine: DockerEngineClient, images: ImageFetcher, owner: str, image: str) -> None:
+        self._engine = engine
+        self._images = images
+        self._owner = owner
+        self._image = image
+
+    async def apply_on_host(self, helper: str, change: NetlinkChange) -> str:
+        """Apply a change in the host's network namespace, and return the content of its `result_file`.
+
+        Raises:
+            ImageUnavailable: A container is needed, and its image can't be pulled.
+            ProviderError: A request was refused.
+        """
+        result = _try_apply(change) if self._engine.connection.local else None
+        return await self._run_helper(helper, change, "host") if result is None else result
+
+    async def apply_in_container(self, helper: str, change: NetlinkChange, container_id: str) -> str:
+        """Apply a change in the network namespace of a running container. See `apply_on_host`."""
+        return await self._run_helper(helper, change, f"container:{container_id}")
+
+    async def remove_helper(self, helper: str) -> None:
+        """Remove a helper container, which an interrupted call may have left."""
+        await none_if_not_found(self._engine.call(lambda c: c.remove_container(helper, v=True, force=True)))
+
+    async def _run_helper(self, name: str, change: NetlinkChange, network: str) -> str:
+        await self._ensure_image(change.purpose)
+        body = self._build_container_config(change, network)
+        await self.remove_helper(name)
+        await self._engine.call(
+            lambda c: c.create_container_from_config(body, name=name)  # type: ignore[no-untyped-call]
+        )
+        try:
+            await self._engine.call(lambda c: c.start(name))
+            status = (await self._engine.query(lambda c: c.wait(name, timeout=_CONTAINER_TIMEOUT_S)))["StatusCode"]
+            output: str = (await self._engine.query(lambda c: c.logs(name))).decode(errors="replace").strip()
+        finally:
+            await self.remove_helper(name)
+        if status:
+            raise ProviderError(
+                f"Cannot {change.purpose}: {output}",
+                where=self._engine.connection.url,
+                hint="Allow containers with host networking and NET_ADMIN on the engine. Its kernel must be able to "
+                "load the modules sch_tbf, sch_ingress and cls_bpf for bandwidth limits and firewall rules.",
+            )
+        return output
+
+    async def _ensure_image(self, purpose: str) -> None:
+        try:
+            await self._images.ensure(self._image, None)
+        except ImageUnavailable as error:
+            raise ImageUnavailable(
+                f"A container of {self._image} is needed to {purpose}. {error.message}",
+                where=self._engine.connection.url,
+                hint=f"Load {self._image} into the engine, or set `gateway.image` to an image that it can pull.",
+            ) from error
+
+    def _build_container_config(self, change: NetlinkChange, network: str) -> dict[str, Any]:
+        requests = [f"{each.before.hex()}:{each.after.hex()}" for each in change.requests]
+        return {
+            "Image": self._image,
+            "Entrypoint": ["perl", "-e", _SCRIPT, change.interface, str(change.index), change.result_file, *requests],
+            "Cmd": [],
+            "User": "0",
+            "Labels": {OWNER_LABEL: self._owner},
+            "HostConfig": {
+                "NetworkMode": network,
+                "UsernsMode": "host" if network == "host" else "",
+                "CapDrop": ["ALL"],
+                "CapAdd": ["NET_ADMIN"],
+                "SecurityOpt": ["no-new-privileges"],
+                "ReadonlyRootfs": True,
+                "LogConfig": {"Type": "json-file"},
+            },
+        }
+
+
+def _try_apply(change: NetlinkChange) -> str | None:
+    """Apply a change from this process. Return None if it lacks the privilege or doesn't see the interface."""
+    try:
+        own_index = socket.if_nametoindex(change.interface)
+        with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, socket.NETLINK_ROUTE) as netlink:
+            for request in change.requests:
+                netlink.send(request.before + _INTEGER.pack(change.index or own_index) + request.after)
+                if _INTEGER.unpack_from(netlink.recv(4096), _HEADER.size)[0]:
+                    return None
+        return Path(change.result_file).read_text()
+    except OSError:
+        return None
