@@ -18,7 +18,7 @@ def expect_title(page: Page, title: str) -> None:
 def test_sign_in_keeps_the_deep_link_and_sign_out_forgets_the_token(
     node: NodeProcess, open_page: OpenPage, browser_errors: BrowserErrors
 ) -> None:
-    browser_errors.allow_status(401, "/api/v1/node")
+    browser_errors.allow_status(401, "/api/auth/me")
     page = open_page("/ui/no/such/page", signed_in=False)
     field = page.get_by_label("Token or sign-in link")
     field.fill("wrong")

@@ -1,52 +1,54 @@
 import createClient from "openapi-fetch";
-import { retry } from "@/lib/retry";
-import { ApiError, CONNECTION_FAILED, REQUEST_INTERRUPTED, readError } from "./errors";
+import { selectedProject } from "./caller";
+import { ApiError } from "./errors";
+import { renew, renewIfDue } from "./renewal";
 import type { components, paths } from "./schema";
-import { token, tokenRejected } from "./token";
+import { forgetTokens, getSession, getSignInId, token } from "./token";
+import { send } from "./transport";
+
+export { unwrap } from "./transport";
 
 /** The API's models by name: `Schemas["AppView"]`. */
 export type Schemas = components["schemas"];
 
-/** The routes that change nothing, and use POST only because they take a body. */
-const READ_ONLY_POSTS =
-  /^\/api\/v1\/(connection-tests|refs|replay|simulations|task-templates\/[^/]+\/render|apps\/[^/]+\/(draft|export|plan))$/;
+const PROJECT_HEADER = "X-IARNet-Project";
+
+/** Pass this as a request's `headers` to ignore the selected project. */
+export const IN_ALL_PROJECTS = { [PROJECT_HEADER]: "*" };
 
 /**
- * Send a request with the token. A rejected token signs the user out.
- *
- * A read is retried after a network error. A change is not, because the node may have received it.
+ * Send a request with the token and the selected project. A rejected token is renewed, or else signs the user out.
  *
  * @throws ApiError if the node does not respond or responds with an error.
  */
 export async function fetchWithToken(input: Request | string, init?: RequestInit): Promise<Response> {
   const request = new Request(input, init);
-  if (!request.headers.has("Authorization")) request.headers.set("Authorization", `Bearer ${token.get()}`);
-  const isRead = request.method === "GET" || READ_ONLY_POSTS.test(new URL(request.url).pathname);
-  const response = await retry(
-    () => fetch(request.clone(), { signal: request.signal }),
-    () => isRead && !request.signal.aborted,
-  ).catch((error: unknown) => {
-    if (request.signal.aborted) throw error;
-    const code = isRead ? CONNECTION_FAILED : REQUEST_INTERRUPTED;
-    throw new ApiError({ code, detail: "The node did not respond.", where: location.host });
-  });
-  if (response.ok) return response;
-  const error = await readError(response);
-  const isCurrentToken = request.headers.get("Authorization") === `Bearer ${token.get()}`;
-  if (error.status === 401 && error.problem.where === "Authorization" && isCurrentToken && token.get()) {
-    tokenRejected.set(true);
-    token.set(null);
+  const project = selectedProject.get();
+  if (request.headers.has(PROJECT_HEADER)) request.headers.delete(PROJECT_HEADER);
+  else if (project) request.headers.set(PROJECT_HEADER, project);
+  const signInId = getSignInId();
+  await renewIfDue();
+  for (let isRepeat = false; ; isRepeat = true) {
+    const sent = token.get();
+    if (!sent || getSignInId() !== signInId)
+      throw new ApiError({ code: "Unauthorized", status: 401, detail: "You have been signed out." });
+    request.headers.set("Authorization", `Bearer ${sent}`);
+    try {
+      return await send(request);
+    } catch (error) {
+      if (!(error instanceof ApiError && error.status === 401 && error.problem.where === "Authorization")) throw error;
+      if (isRepeat || !getSession()) {
+        if (token.get() === sent) forgetTokens(getSession() ? "expired" : "rejected");
+        throw error;
+      }
+      // The node rejects a token before it runs the route, so even a change can be repeated.
+      if (token.get() === sent) await renew();
+    }
   }
-  throw error;
 }
 
 /** The typed API client. Its methods throw `ApiError`. */
 export const api = createClient<paths>({ fetch: fetchWithToken });
-
-/** Return the body of a response: `unwrap(api.GET("/api/v1/node"))`. */
-export async function unwrap<T>(response: Promise<{ data?: T }>): Promise<T> {
-  return (await response).data as T;
-}
 
 /** Build a path with a query string. Empty values are skipped, and arrays repeat the parameter. */
 export function withQuery(path: string, query: Query = {}): string {

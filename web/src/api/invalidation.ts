@@ -8,12 +8,13 @@ export interface ChangeMessage {
 
 /** The lists that each kind of subject affects. A pool shows its providers' capacity, and a group its peers' status. */
 const LIST_KEYS = {
-  app: ["apps", "placements"],
+  app: ["apps", "placements", "quotas"],
   provider: ["providers", "pools"],
   peer: ["peers", "groups"],
   group: ["groups"],
   pool: ["pools"],
-  task: ["tasks", "placements"],
+  project: ["projects", "quotas"],
+  task: ["tasks", "placements", "quotas"],
   task_template: ["task-templates"],
 };
 const LIVE_KEYS: readonly unknown[] = ["node", "app", "task", ...Object.values(LIST_KEYS).flat()];
@@ -22,7 +23,8 @@ const LIVE_KEYS: readonly unknown[] = ["node", "app", "task", ...Object.values(L
 export function isAffected(key: QueryKey, message: ChangeMessage): boolean {
   if (message.reset) return LIVE_KEYS.includes(key[0]);
   return (message.changes ?? []).some(
-    ({ kind, name }) => LIST_KEYS[kind]?.includes(key[0] as string) || (key[0] === kind && key[1] === name),
+    // A notice without a name stands for every subject of its kind.
+    ({ kind, name }) => LIST_KEYS[kind]?.includes(key[0] as string) || (key[0] === kind && (!name || key[1] === name)),
   );
 }
 

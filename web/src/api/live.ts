@@ -1,9 +1,11 @@
+import { replaceEqualDeep } from "@tanstack/react-query";
 import { createStore, useStore } from "@/lib/store";
-import { api } from "./client";
+import { caller, permits, selectedProject } from "./caller";
+import { api, unwrap } from "./client";
 import { createInvalidator } from "./invalidation";
 import { queryClient } from "./queries";
 import { openSocket } from "./socket";
-import { token } from "./token";
+import { getSignInId, storedSession, token } from "./token";
 
 /** `connecting` lasts until the first attempt ends. The console keeps trying while it is `disconnected`. */
 export type ConnectionState = "connecting" | "connected" | "disconnected";
@@ -19,31 +21,54 @@ export function useConnection(): ConnectionState {
   return useStore(connection);
 }
 
-/** Keep the cached responses up to date for as long as the user is signed in. */
+/** Keep the caller's permissions and the cached responses up to date for as long as the user is signed in. */
 export function watchChanges(): void {
   const invalidate = createInvalidator(queryClient);
-  let session = new AbortController();
+  let current = new AbortController();
+  let signInId: string | null | undefined;
   const restart = () => {
-    session.abort();
-    session = new AbortController();
+    if (signInId === getSignInId()) return;
+    signInId = getSignInId();
+    current.abort();
+    current = new AbortController();
     connection.set("connecting");
-    if (token.get()) void stayConnected(session.signal, (data) => invalidate(JSON.parse(data)));
-    else queryClient.clear();
+    caller.set(null);
+    queryClient.clear();
+    if (signInId) void stayConnected(current.signal, (data) => invalidate(JSON.parse(data)));
   };
   token.subscribe(restart);
+  storedSession.subscribe(restart);
+  selectedProject.subscribe(() => {
+    queryClient.removeQueries({ type: "inactive" });
+    // By then, the page has dropped the queries that the user may not run in this project.
+    setTimeout(() => void queryClient.cancelQueries().then(() => queryClient.invalidateQueries()));
+  });
   restart();
+}
+
+/** Read the caller's permissions again, and return whether the node responded. */
+export async function loadCaller(): Promise<boolean> {
+  const signInId = getSignInId();
+  const signal = AbortSignal.timeout(PROBE_INTERVAL_MS);
+  const loaded = await unwrap(api.GET("/api/auth/me", { signal })).catch(() => null);
+  if (!loaded || signInId !== getSignInId()) return false;
+  if (!permits(loaded, "project.read", selectedProject.get())) selectedProject.set(null);
+  caller.set(replaceEqualDeep(caller.get(), loaded));
+  return true;
 }
 
 async function stayConnected(signal: AbortSignal, onMessage: (data: string) => void): Promise<void> {
   let failures = 0;
   while (!signal.aborted) {
-    // A browser does not reveal why a WebSocket was refused. The probe signs the user out if the token is the reason.
-    if (failures === 0 || (await isResponding())) {
+    // A browser does not reveal why a WebSocket was refused. This request renews the token or signs the user out.
+    if (await loadCaller()) {
+      const known = caller.get();
       await receive(signal, (data) => {
         failures = 0;
         connection.set("connected");
         onMessage(data);
       });
+      if (caller.get() !== known) continue;
     }
     if (signal.aborted) return;
     connection.set("disconnected");
@@ -55,24 +80,21 @@ async function stayConnected(signal: AbortSignal, onMessage: (data: string) => v
 function receive(signal: AbortSignal, onMessage: (data: string) => void): Promise<void> {
   return new Promise((resolve) => {
     if (signal.aborted) return resolve();
-    const socket = openSocket("/api/v1/changes");
+    const socket = permits(caller.get(), "app.read", null) ? openSocket("/api/v1/changes") : null;
     // A socket stays open when the node hangs or the network drops its packets.
-    const probes = setInterval(async () => (await isResponding()) || end(), PROBE_INTERVAL_MS);
+    const probes = setInterval(async () => (await loadCaller()) || end(), PROBE_INTERVAL_MS);
+    // The node filters a socket's messages by the permissions that the caller had when it connected.
+    const unsubscribe = caller.subscribe(end);
     function end() {
       clearInterval(probes);
+      unsubscribe();
       signal.removeEventListener("abort", end);
-      socket.close();
+      socket?.close();
       resolve();
     }
     signal.addEventListener("abort", end);
+    if (!socket) return onMessage('{"reset": true}');
     socket.onmessage = (event) => onMessage(event.data);
     socket.onclose = end;
   });
-}
-
-function isResponding(): Promise<boolean> {
-  return api.GET("/api/v1/node", { signal: AbortSignal.timeout(PROBE_INTERVAL_MS) }).then(
-    () => true,
-    () => false,
-  );
 }

@@ -1,4 +1,5 @@
 import { QueryClient, queryOptions } from "@tanstack/react-query";
+import { isAllowed } from "./caller";
 import { api, unwrap } from "./client";
 
 /** The cache of all API responses. Live updates invalidate it, and a reconnection repeats the failed queries. */
@@ -14,6 +15,7 @@ export const queryClient = new QueryClient({
 export const nodeQuery = queryOptions({
   queryKey: ["node"],
   queryFn: () => unwrap(api.GET("/api/v1/node")),
+  enabled: () => isAllowed("node.read"),
   staleTime: Number.POSITIVE_INFINITY,
 });
 

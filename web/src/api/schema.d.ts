@@ -659,7 +659,7 @@ export interface paths {
         put?: never;
         /**
          * Create an application
-         * @description Create an application from a Git repository and start its import.
+         * @description Create an application from a Git repository in the selected project, and start its import.
          */
         post: operations["createApp"];
         delete?: never;
@@ -768,6 +768,7 @@ export interface paths {
          * @description Return the detected components and edges, with the evidence for each fact.
          *
          *     `variables_digest`, from the result of an analysis run, selects the variables of that run over the stored ones.
+         *     Variables, commands, files and the evidence are left out without `app.configure`.
          */
         get: operations["getAnalysis"];
         put?: never;
@@ -1067,7 +1068,7 @@ export interface paths {
         };
         /**
          * Get a deployment's plan
-         * @description Return the plan that a deployment executed.
+         * @description Return the plan that a deployment executed. Its specs are left out without `app.configure`.
          */
         get: operations["getDeploymentPlan"];
         put?: never;
@@ -1128,6 +1129,8 @@ export interface paths {
         /**
          * List revisions
          * @description Return an application's revisions, newest first.
+         *
+         *     Overrides, variables, commands and files are left out without `app.configure`.
          */
         get: operations["listRevisions"];
         put?: never;
@@ -1189,7 +1192,8 @@ export interface paths {
          * Follow a run
          * @description Stream a run's progress as server-sent events.
          *
-         *     `progress` events carry the progress; the final `done` event carries `{progress, result}`.
+         *     `progress` events carry the progress; the final `done` event carries `{progress, result}`. A result can
+         *     contain overrides, so it is null without `app.configure`.
          */
         get: operations["followRun"];
         put?: never;
@@ -1616,7 +1620,7 @@ export interface paths {
         };
         /**
          * List registry credentials
-         * @description Return each registry that has a credential, with its username.
+         * @description Return each registry for which the project has a credential, with its username.
          */
         get: operations["listRegistries"];
         put?: never;
@@ -1637,7 +1641,9 @@ export interface paths {
         get?: never;
         /**
          * Log in to a registry
-         * @description Store a credential for pulls, base images, pushes and pull secrets. It replaces the registry's previous one.
+         * @description Store a project's credential for pulls, base images and pull secrets, replacing its previous one.
+         *
+         *     The credentials of the project `default` also serve the node's pushes to `builds.registry`.
          */
         put: operations["putRegistry"];
         post?: never;
@@ -1856,7 +1862,7 @@ export interface paths {
         };
         /**
          * List secrets
-         * @description Return the names of all secrets, except those of secret variables and registries.
+         * @description Return the names of a project's secrets, except those of secret variables and registries.
          */
         get: operations["listSecrets"];
         put?: never;
@@ -2350,6 +2356,466 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/auth/methods": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List the sign-in methods
+         * @description Return what a sign-in page should offer. No token is required.
+         */
+        get: operations["listSignInMethods"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/auth/login": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Sign in with a password
+         * @description Start a session. A wrong password, an unknown user and a disabled user get the same response.
+         */
+        post: operations["login"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/auth/refresh": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Renew the tokens of a session
+         * @description Exchange a refresh token for a new pair. Presenting it a second time ends the session.
+         */
+        post: operations["refreshSession"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/auth/logout": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Sign out
+         * @description End a session, with its access tokens and open streams. An invalid token gets the same response.
+         */
+        post: operations["logout"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/auth/oidc/start": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Start a single sign-on
+         * @description Return the identity provider's sign-in page. The sign-in must be finished within 10 minutes.
+         */
+        post: operations["startSingleSignOn"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/auth/oidc/token": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Finish a single sign-on
+         * @description Start a session. A first sign-in creates the user, who has only the roles that are bound to its groups.
+         */
+        post: operations["finishSingleSignOn"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/auth/me": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Show the caller and its permissions
+         * @description Return who the token identifies, and what it may do now. It needs no role.
+         */
+        get: operations["getCaller"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/auth/password": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Change the caller's password
+         * @description Change the password and end the caller's other sessions. API tokens stay valid.
+         */
+        post: operations["changePassword"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/users": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List users
+         * @description Return all users. A single sign-on user is listed after the first sign-in.
+         */
+        get: operations["listUsers"];
+        put?: never;
+        /**
+         * Create a local user
+         * @description Create a user. It may do nothing until a role is bound to it or to one of its groups.
+         */
+        post: operations["createUser"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/users/{username}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Get a user
+         * @description Return a user.
+         */
+        get: operations["getUser"];
+        put?: never;
+        post?: never;
+        /**
+         * Remove a user
+         * @description Remove a user with its sessions, API tokens and role bindings. Its applications and tasks keep running.
+         *
+         *     A single sign-on user can sign in again as a new user, with the roles of its groups. Disable it to prevent that.
+         */
+        delete: operations["deleteUser"];
+        options?: never;
+        head?: never;
+        /**
+         * Disable or enable a user, or set its groups
+         * @description Change a user. Disabling ends its sessions and streams, and suspends its API tokens.
+         */
+        patch: operations["updateUser"];
+        trace?: never;
+    };
+    "/api/v1/users/{username}/password": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        /**
+         * Reset a user's password
+         * @description Set a local user's password, and end its sessions. Its API tokens stay valid.
+         */
+        put: operations["resetPassword"];
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/users/{username}/revoke": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Revoke a user's sessions and API tokens
+         * @description End all of a user's sessions and streams, and delete its API tokens. It can sign in again.
+         */
+        post: operations["revokeUserCredentials"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/tokens": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List API tokens
+         * @description Return the caller's API tokens, without their values. An API token sees only itself.
+         */
+        get: operations["listApiTokens"];
+        put?: never;
+        /**
+         * Create an API token
+         * @description Create a token that has its owner's current permissions within its scope. An API token cannot create one.
+         */
+        post: operations["createApiToken"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/tokens/{token_id}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        post?: never;
+        /**
+         * Revoke an API token
+         * @description Delete one of the caller's tokens, or with `user.manage` anyone's, and end its streams.
+         */
+        delete: operations["revokeApiToken"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/signing-keys/rotate": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Rotate the signing key
+         * @description Sign access tokens with a new key. Earlier keys verify until their tokens have expired, unless revoked.
+         */
+        post: operations["rotateSigningKey"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/projects": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List projects
+         * @description Return the projects that the caller has access to, whichever one the request selects.
+         */
+        get: operations["listProjects"];
+        put?: never;
+        /**
+         * Create a project
+         * @description Create a project without members.
+         */
+        post: operations["createProject"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/projects/{project}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Get a project
+         * @description Return a project.
+         */
+        get: operations["getProject"];
+        put?: never;
+        post?: never;
+        /**
+         * Delete a project
+         * @description Delete an empty project, with its role bindings and the history of its deleted applications.
+         */
+        delete: operations["deleteProject"];
+        options?: never;
+        head?: never;
+        /**
+         * Set a project's description
+         * @description Replace a project's description.
+         */
+        patch: operations["patchProject"];
+        trace?: never;
+    };
+    "/api/v1/roles": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List roles
+         * @description Return the roles with their actions. They are fixed.
+         */
+        get: operations["listRoles"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/role-bindings": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List role bindings
+         * @description Return the bindings in the projects that the caller administers.
+         *
+         *     Bindings in all projects are included for an administrator of all projects who selects no project.
+         */
+        get: operations["listRoleBindings"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/role-bindings/{subject_kind}/{subject}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        /**
+         * Set a role in all projects
+         * @description Give a user or a group a role in all projects and on the node, replacing the one that it had there.
+         */
+        put: operations["putNodeRoleBinding"];
+        post?: never;
+        /**
+         * Remove a role in all projects
+         * @description Remove a subject's binding in all projects. Its bindings in single projects stay.
+         */
+        delete: operations["deleteNodeRoleBinding"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/projects/{project}/role-bindings/{subject_kind}/{subject}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        /**
+         * Set a role in a project
+         * @description Give a user or a group a role in a project, replacing the one that it had there.
+         */
+        put: operations["putProjectRoleBinding"];
+        post?: never;
+        /**
+         * Remove a role in a project
+         * @description Remove a subject's binding in a project.
+         */
+        delete: operations["deleteProjectRoleBinding"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/v1/groups": {
         parameters: {
             query?: never;
@@ -2596,6 +3062,54 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/v1/quotas": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List quotas
+         * @description Return the limits and the use of the caller's projects, including those without limits.
+         */
+        get: operations["listQuotas"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/projects/{project}/quota": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Get a project's quota
+         * @description Return a project's limits and its use.
+         */
+        get: operations["getQuota"];
+        /**
+         * Set a project's quota
+         * @description Replace all limits of a project. If its use is above one of them, work is stopped after the grace period.
+         */
+        put: operations["setQuota"];
+        post?: never;
+        /**
+         * Remove a project's quota
+         * @description Remove all limits of a project. It succeeds if there are none.
+         */
+        delete: operations["deleteQuota"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/v1/scheduler": {
         parameters: {
             query?: never;
@@ -2675,7 +3189,7 @@ export interface paths {
          * List GPUs and other devices
          * @description Return the devices of this node and its peers, with their health, their free share and what holds them.
          *
-         *     Changes are announced as changes of their providers.
+         *     Holders in other projects are left out. Changes are announced as changes of their providers.
          */
         get: operations["listGpus"];
         put?: never;
@@ -2715,7 +3229,7 @@ export interface paths {
         };
         /**
          * List task templates
-         * @description Return all templates, ordered by name.
+         * @description Return the templates, ordered by name.
          */
         get: operations["listTaskTemplates"];
         put?: never;
@@ -2840,6 +3354,86 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/v1/costs": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Get a cost report
+         * @description Return the reserved resource-hours of a period and their cost, for the caller's projects.
+         */
+        get: operations["getCostReport"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/costs/export": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Export a cost report as CSV
+         * @description Return all rows of a report. Text that a spreadsheet could evaluate is escaped.
+         */
+        get: operations["exportCostReport"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/costs/records": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List the usage records of peer leases
+         * @description Return what this node has metered for its borrowers, and its copies of what owners have metered for it.
+         */
+        get: operations["listOwnerUsageRecords"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/costs/advice": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List idle and oversized applications
+         * @description Compare the reservations of running applications with their usage in the last seven days.
+         */
+        get: operations["listCostAdvice"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/v1/tasks": {
         parameters: {
             query?: never;
@@ -2873,7 +3467,7 @@ export interface paths {
         };
         /**
          * Get the queue
-         * @description Return the tasks that wait. The `message` of each says why.
+         * @description Return the tasks that wait. The `message` of each says why. `active` counts those of all projects.
          */
         get: operations["getTaskQueue"];
         put?: never;
@@ -3024,6 +3618,8 @@ export interface paths {
         /**
          * Simulate a scenario
          * @description Run the scheduler on an edited copy of the present state. Nothing is changed or stored.
+         *
+         *     The scenario's tasks are in the selected project. The result leaves out the work of other people's projects.
          */
         post: operations["simulate"];
         delete?: never;
@@ -3063,7 +3659,7 @@ export interface paths {
         put?: never;
         /**
          * Upload an input
-         * @description Store the body for use in the `inputs` of tasks. The same content always gets the same ID.
+         * @description Store the body for use in the `inputs` of the project's tasks. There, the same content gets the same ID.
          */
         post: operations["uploadTaskInput"];
         delete?: never;
@@ -3213,7 +3809,8 @@ export interface paths {
          * Adopt an application
          * @description Make this admin node the controller of an application whose controller is lost. It can be repeated.
          *
-         *     Healing continues in the background. The response names the secrets that were not recovered.
+         *     It joins the project that has its name, or else the selected one. Healing continues in the background. The
+         *     response names the secrets that were not recovered.
          */
         post: operations["adoptApp"];
         delete?: never;
@@ -3384,6 +3981,89 @@ export interface paths {
          * @description Decrypt payloads. Those that this installation did not encrypt are returned as they are.
          */
         post: operations["decodePayloads"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/audit": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List audit records
+         * @description Return the newest matching records with a sequence number below `before`.
+         *
+         *     `action` also matches the actions below it, as `app` does `app.exec`. `since` is inclusive, and `until` is not.
+         *     Records without a project need the permission in all projects.
+         */
+        get: operations["listAuditRecords"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/audit/export": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Export audit records
+         * @description Stream the matching records as JSON Lines, oldest first. Only an export of all records can be verified.
+         */
+        get: operations["exportAuditRecords"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/audit/checkpoint": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Get a checkpoint of the audit log
+         * @description Return the sequence number and hash of the newest record. Keep them outside the node to detect truncation.
+         */
+        get: operations["getAuditCheckpoint"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/audit/verify": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Verify the audit log
+         * @description Check every record's hash, link and signature. A damaged log gets status 200 with `intact: false`.
+         */
+        post: operations["verifyAuditLog"];
         delete?: never;
         options?: never;
         head?: never;
@@ -4048,6 +4728,41 @@ export interface components {
             severity: "info" | "warning";
         };
         /**
+         * ApiTokenBody
+         * @description An API token. `user` is its owner; naming anyone but the caller needs `user.manage`.
+         */
+        ApiTokenBody: {
+            /**
+             * Description
+             * @example nightly deployment
+             */
+            description: string;
+            /**
+             * @example {
+             *       "projects": [
+             *         "default"
+             *       ],
+             *       "role": "deployer"
+             *     }
+             */
+            scope: components["schemas"]["TokenScopeInput"];
+            /**
+             * Lifetime S
+             * @default 2592000
+             */
+            lifetime_s?: number;
+            /** User */
+            user?: string | null;
+        };
+        /**
+         * ApiTokenList
+         * @description API tokens that have not expired.
+         */
+        ApiTokenList: {
+            /** Tokens */
+            tokens: components["schemas"]["Credential"][];
+        };
+        /**
          * AppAccepted
          * @description A created application and its import run. If the import fails, a new application is deleted again.
          * @example {
@@ -4273,6 +4988,11 @@ export interface components {
              * @example shop
              */
             name: string;
+            /**
+             * Project
+             * @example default
+             */
+            project: string;
             /**
              * Title
              * @default
@@ -4592,6 +5312,132 @@ export interface components {
             lastUpdated: string;
         };
         /**
+         * AuditCheckpoint
+         * @description The end of the chain at some time. Kept outside the database, it proves that no earlier record was lost.
+         */
+        AuditCheckpoint: {
+            /**
+             * Sequence
+             * @example 42
+             */
+            sequence: number;
+            /**
+             * Hash
+             * @example 5f70bf18a086007016e948b04aed3b82103a36bea41755b6cddfaf10ace3c6ef
+             */
+            hash: string;
+        };
+        /**
+         * AuditRecord
+         * @description An entry in the chain. `hash` covers all fields but itself and `signature`, which is the node's HMAC of it.
+         */
+        AuditRecord: {
+            /**
+             * Time
+             * Format: date-time
+             * @example 2026-12-24T18:00:00Z
+             */
+            time: string;
+            /**
+             * Actor
+             * @example ada
+             */
+            actor: string;
+            /**
+             * Source
+             * @default
+             * @example 192.0.2.7
+             */
+            source: string;
+            /**
+             * Project
+             * @default
+             * @example robotics
+             */
+            project: string;
+            /**
+             * Action
+             * @example app.deploy
+             */
+            action: string;
+            /**
+             * Target Kind
+             * @default
+             * @example app
+             */
+            target_kind: string;
+            /**
+             * Target
+             * @default
+             * @example shop
+             */
+            target: string;
+            /**
+             * Outcome
+             * @enum {string}
+             */
+            outcome: "succeeded" | "failed" | "denied" | "unknown";
+            /**
+             * Details
+             * @default {}
+             * @example {
+             *       "operation": "POST /api/v1/apps/{app}/deploy",
+             *       "status": "202"
+             *     }
+             */
+            details: {
+                [key: string]: string;
+            };
+            /**
+             * Sequence
+             * @example 42
+             */
+            sequence: number;
+            /**
+             * Previous Hash
+             * @example 0000000000000000000000000000000000000000000000000000000000000000
+             */
+            previous_hash: string;
+            /**
+             * Hash
+             * @example 5f70bf18a086007016e948b04aed3b82103a36bea41755b6cddfaf10ace3c6ef
+             */
+            hash: string;
+            /**
+             * Signature
+             * @example 5f70bf18a086007016e948b04aed3b82103a36bea41755b6cddfaf10ace3c6ef
+             */
+            signature: string;
+        };
+        /**
+         * AuditRecordList
+         * @description A page of records, newest first. `next_before` selects the next page, and is null on the last one.
+         */
+        AuditRecordList: {
+            /** Records */
+            records: components["schemas"]["AuditRecord"][];
+            /**
+             * Next Before
+             * @example 42
+             */
+            next_before: number | null;
+        };
+        /**
+         * AuditVerification
+         * @description The result of a verification. `checkpoint` is the last intact record; `problem` is empty if all are intact.
+         */
+        AuditVerification: {
+            /** Intact */
+            intact: boolean;
+            checkpoint: components["schemas"]["AuditCheckpoint"];
+            /**
+             * Problem
+             * @default
+             * @example Record 43 is missing.
+             */
+            problem: string;
+        };
+        /**
          * BuildLogView
          * @description Output of a component's image build.
          */
@@ -4610,7 +5456,8 @@ export interface components {
          * BuildRequest
          * @description A request to build a component from `tree` and tag it with the content-derived name `image`.
          *
-         *     It is built once for each of `architectures`, or for that of any engine if there are none.
+         *     It is built once for each of `architectures`, or for that of any engine if there are none. `project` and
+         *     `cache_scope` are set when the build starts. Builds share cached steps only if they have the same scope.
          */
         BuildRequest: {
             /**
@@ -4638,6 +5485,17 @@ export interface components {
              * @default []
              */
             architectures?: string[];
+            /**
+             * Project
+             * @default default
+             * @example vision
+             */
+            project?: string;
+            /**
+             * Cache Scope
+             * @default
+             */
+            cache_scope?: string;
         };
         /**
          * BuildSpec
@@ -4683,6 +5541,47 @@ export interface components {
              *     …
              */
             certificate: string;
+        };
+        /**
+         * Caller
+         * @description The principal of a request. It may perform `actions` anywhere, and those in `projects` in that project.
+         *
+         *     `credential` is `node` for the token in the data directory, `password` or `oidc` for a session, and `api-token`.
+         *     `expires_at` is the end of the session or API token.
+         */
+        Caller: {
+            /**
+             * Name
+             * @example ada
+             */
+            name: string;
+            /**
+             * Credential
+             * @enum {string}
+             */
+            credential: "node" | "password" | "oidc" | "api-token";
+            /**
+             * Groups
+             * @example [
+             *       "robotics"
+             *     ]
+             */
+            groups: string[];
+            /** Actions */
+            actions: ("account.manage" | "account.read" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.exec" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "docs.read" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.impersonate" | "node.manage_secrets" | "node.read" | "node.read_files" | "node.read_logs" | "payload.decode" | "payload.encode" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
+            /**
+             * Projects
+             * @example {
+             *       "default": [
+             *         "app.read"
+             *       ]
+             *     }
+             */
+            projects: {
+                [key: string]: ("account.manage" | "account.read" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.exec" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "docs.read" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.impersonate" | "node.manage_secrets" | "node.read" | "node.read_files" | "node.read_logs" | "payload.decode" | "payload.encode" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
+            };
+            /** Expires At */
+            expires_at: string | null;
         };
         /**
          * Capacity
@@ -4862,6 +5761,12 @@ export interface components {
              * @example 3f9a1c07be52
              */
             id: string;
+            /**
+             * Project
+             * @default default
+             * @example vision
+             */
+            project: string;
             /** Actor */
             actor: string;
             spec: components["schemas"]["ClaimSpec"];
@@ -6346,6 +7251,7 @@ export interface components {
              *       "code_volumes": [],
              *       "shm_bytes": 0,
              *       "pids": 512,
+             *       "bandwidth_bps": 0,
              *       "ulimits": {},
              *       "sysctls": {},
              *       "groups": [],
@@ -6355,6 +7261,33 @@ export interface components {
              *     }
              */
             container: components["schemas"]["ContainerOptions"];
+        };
+        /**
+         * ComponentEvidence
+         * @description What each replica of a component reserves, and the highest mean that any replica has used.
+         *
+         *     Means are over five minutes for the last day, and over an hour before that. Null means not measured.
+         *
+         *     Attributes:
+         *         history_hours: The hours of the last seven days in which CPU and memory were measured.
+         *         peak_network_bytes_per_s: Received and sent together.
+         */
+        ComponentEvidence: {
+            /** Component */
+            component: string;
+            /** Replicas */
+            replicas: number;
+            /** History Hours */
+            history_hours: number;
+            reserved: components["schemas"]["Resources"];
+            /** Peak Cpu Millis */
+            peak_cpu_millis: number;
+            /** Peak Memory Bytes */
+            peak_memory_bytes: number;
+            /** Peak Network Bytes Per S */
+            peak_network_bytes_per_s: number | null;
+            /** Peak Requests Per S */
+            peak_requests_per_s: number | null;
         };
         /**
          * ComponentList
@@ -6682,6 +7615,7 @@ export interface components {
          *     in-memory directories to their mount options. An `oom_score` above 0 makes the kernel kill the container earlier
          *     when memory runs out. `runtime` names a runtime configured in the engine. `code_volumes` lists the `VOLUME`
          *     paths that the build fills with code; each image gets new volumes there, or the old code would keep running.
+         *     `bandwidth_bps` limits the bits per second that each instance sends, and separately those that it receives.
          *
          *     Before an instance stops, its in-flight requests get `drain_timeout_s` to finish; None selects the default. It
          *     then gets the stop signal, and SIGKILL after `stop_grace_period_s`.
@@ -6771,6 +7705,11 @@ export interface components {
              */
             pids: number;
             /**
+             * Bandwidth Bps
+             * @default 0
+             */
+            bandwidth_bps: number;
+            /**
              * Ulimits
              * @default {}
              */
@@ -6808,6 +7747,150 @@ export interface components {
             labels: {
                 [key: string]: string;
             };
+        };
+        /**
+         * CostAdvice
+         * @description A change that would save resources.
+         *
+         *     Attributes:
+         *         component: Null for `idle`, which concerns the whole application.
+         *         suggested: For `oversized`, the new reservation of each replica.
+         *         monthly_saving: For 730 hours at the current prices.
+         *         command: The argument vector that applies the change.
+         */
+        CostAdvice: {
+            /**
+             * Kind
+             * @enum {string}
+             */
+            kind: "idle" | "oversized";
+            /** Project */
+            project: string;
+            /** App */
+            app: string;
+            /** Component */
+            component: string | null;
+            /** Summary */
+            summary: string;
+            /** Evidence */
+            evidence: components["schemas"]["ComponentEvidence"][];
+            suggested: components["schemas"]["Resources"] | null;
+            monthly_saving: components["schemas"]["CostAmounts"];
+            /** Command */
+            command: string[];
+        };
+        /**
+         * CostAdviceList
+         * @description Advice, the largest saving first.
+         *
+         *     `apps_without_history` have a component with fewer than `min_history_hours` of measurements, or no recent one.
+         */
+        CostAdviceList: {
+            /** Advice */
+            advice: components["schemas"]["CostAdvice"][];
+            /** Apps Without History */
+            apps_without_history: string[];
+            /** Min History Hours */
+            min_history_hours: number;
+        };
+        /**
+         * CostAmounts
+         * @description Reserved resource-hours and their cost, as decimal strings with six places. Storage has no price.
+         */
+        CostAmounts: {
+            /**
+             * Core Hours
+             * @example 12.500000
+             */
+            core_hours: string;
+            /**
+             * Memory Gib Hours
+             * @example 12.500000
+             */
+            memory_gib_hours: string;
+            /**
+             * Storage Gib Hours
+             * @example 12.500000
+             */
+            storage_gib_hours: string;
+            /**
+             * Gpu Hours
+             * @example 12.500000
+             */
+            gpu_hours: string;
+            /**
+             * Cost
+             * @example 12.500000
+             */
+            cost: string;
+        };
+        /**
+         * CostReport
+         * @description The usage from `start` up to `end`, most expensive first.
+         *
+         *     Attributes:
+         *         row_count: The number of rows before `limit` was applied.
+         *         total: The sum of `usage` over all rows that are not `lent`.
+         *         unpriced_providers: Those on which some of the usage had no price. `hint` then says how to set prices.
+         */
+        CostReport: {
+            /**
+             * Start
+             * Format: date-time
+             * @example 2026-12-24T18:00:00Z
+             */
+            start: string;
+            /**
+             * End
+             * Format: date-time
+             * @example 2026-12-24T18:00:00Z
+             */
+            end: string;
+            /**
+             * By
+             * @enum {string}
+             */
+            by: "application" | "task" | "project" | "provider" | "peer" | "lease";
+            /** Rows */
+            rows: components["schemas"]["CostRow"][];
+            /** Row Count */
+            row_count: number;
+            total: components["schemas"]["CostAmounts"];
+            /** Unpriced Providers */
+            unpriced_providers: string[];
+            /** Hint */
+            hint: string;
+        };
+        /**
+         * CostRow
+         * @description The usage of one subject.
+         *
+         *     Attributes:
+         *         usage: What this node has metered.
+         *         owner_usage: For a `borrowed` row, what the owner has metered. Null until its records have been fetched.
+         *         owner_fetched_at: When the newest of those records was fetched.
+         */
+        CostRow: {
+            /** Project */
+            project: string | null;
+            /** Kind */
+            kind: ("application" | "task" | "claim" | "allocation") | null;
+            /** Workload */
+            workload: string | null;
+            /** Title */
+            title: string | null;
+            /** Provider Id */
+            provider_id: string | null;
+            /** Direction */
+            direction: ("own" | "borrowed" | "lent") | null;
+            /** Peer Id */
+            peer_id: string | null;
+            /** Peer Name */
+            peer_name: string | null;
+            usage: components["schemas"]["CostAmounts"];
+            owner_usage: components["schemas"]["CostAmounts"] | null;
+            /** Owner Fetched At */
+            owner_fetched_at: string | null;
         };
         /**
          * CountedGpus
@@ -6999,6 +8082,23 @@ export interface components {
             name: string;
         };
         /**
+         * CreateProjectBody
+         * @description A new project.
+         */
+        CreateProjectBody: {
+            /**
+             * Name
+             * @example vision
+             */
+            name: string;
+            /**
+             * Description
+             * @default
+             * @example Computer vision
+             */
+            description?: string;
+        };
+        /**
          * CreateRouteBody
          * @description Route to add. `id` defaults to a name derived from the application, component and path.
          */
@@ -7079,6 +8179,51 @@ export interface components {
             id?: string | null;
         };
         /**
+         * CreatedApiToken
+         * @description An API token with its value, which is not stored and cannot be shown again.
+         */
+        CreatedApiToken: {
+            /**
+             * Id
+             * @example 0123456789abcdef
+             */
+            id: string;
+            /**
+             * User
+             * @example ada
+             */
+            user: string;
+            /**
+             * Kind
+             * @enum {string}
+             */
+            kind: "password" | "oidc" | "api-token";
+            /**
+             * Description
+             * @default
+             * @example nightly deployment
+             */
+            description: string;
+            scope: components["schemas"]["TokenScope"] | null;
+            /**
+             * Created At
+             * Format: date-time
+             * @example 2026-12-24T18:00:00Z
+             */
+            created_at: string;
+            /**
+             * Expires At
+             * Format: date-time
+             * @example 2026-12-24T18:00:00Z
+             */
+            expires_at: string;
+            /**
+             * Token
+             * @example iarnet_api_0123456789abcdef_c2VjcmV0
+             */
+            token: string;
+        };
+        /**
          * CreatedJoinToken
          * @description A new join token. `token` is shown only once; it is redeemed at `join_address`.
          */
@@ -7106,6 +8251,46 @@ export interface components {
             token: string;
             /** Join Address */
             join_address: string;
+        };
+        /**
+         * Credential
+         * @description A session or an API token, without its secret. Only an API token has a `scope`.
+         */
+        Credential: {
+            /**
+             * Id
+             * @example 0123456789abcdef
+             */
+            id: string;
+            /**
+             * User
+             * @example ada
+             */
+            user: string;
+            /**
+             * Kind
+             * @enum {string}
+             */
+            kind: "password" | "oidc" | "api-token";
+            /**
+             * Description
+             * @default
+             * @example nightly deployment
+             */
+            description: string;
+            scope: components["schemas"]["TokenScope"] | null;
+            /**
+             * Created At
+             * Format: date-time
+             * @example 2026-12-24T18:00:00Z
+             */
+            created_at: string;
+            /**
+             * Expires At
+             * Format: date-time
+             * @example 2026-12-24T18:00:00Z
+             */
+            expires_at: string;
         };
         /**
          * DeployComponentsBody
@@ -7431,6 +8616,7 @@ export interface components {
              *       "code_volumes": [],
              *       "shm_bytes": 0,
              *       "pids": 512,
+             *       "bandwidth_bps": 0,
              *       "ulimits": {},
              *       "sysctls": {},
              *       "groups": [],
@@ -8931,7 +10117,8 @@ export interface components {
          *     from which of the borrower's allocations a task takes its resources. A peer refuses to create an instance for
          *     which it quotes more than `max_price`. `devices` are those that the ledger has granted; the owner of a peer's
          *     provider replaces them with its own choice for `device_needs`.
-         *     `priority`, `preemptible` and `is_claim` are those of a task, for the ledger of a peer.
+         *     `priority`, `preemptible` and `is_claim` are those of a task, for the ledger of a peer. `project` selects the
+         *     registry credential, and the network of a task.
          */
         InstanceSpec: {
             /** Name */
@@ -9056,6 +10243,7 @@ export interface components {
              *       "code_volumes": [],
              *       "shm_bytes": 0,
              *       "pids": 512,
+             *       "bandwidth_bps": 0,
              *       "ulimits": {},
              *       "sysctls": {},
              *       "groups": [],
@@ -9113,6 +10301,12 @@ export interface components {
              * @default false
              */
             is_claim: boolean;
+            /**
+             * Project
+             * @default default
+             * @example vision
+             */
+            project: string;
         };
         /**
          * InstanceUsage
@@ -9256,6 +10450,18 @@ export interface components {
             in_scope: boolean;
         };
         /**
+         * KeyRotationBody
+         * @description With `revoke`, the access tokens of earlier keys stop working at once. Sessions continue with new ones.
+         */
+        KeyRotationBody: {
+            /**
+             * Revoke
+             * @default false
+             * @example false
+             */
+            revoke?: boolean;
+        };
+        /**
          * LeaseList
          * @description List of leases.
          */
@@ -9305,6 +10511,22 @@ export interface components {
             code: string;
             /** Message */
             message: string;
+        };
+        /**
+         * LoginBody
+         * @description The credentials of a local user.
+         */
+        LoginBody: {
+            /**
+             * Username
+             * @example ada
+             */
+            username: string;
+            /**
+             * Password
+             * @example correct-horse-battery
+             */
+            password: string;
         };
         /**
          * MachineCapacity
@@ -9696,6 +10918,63 @@ export interface components {
             };
         };
         /**
+         * OidcMethod
+         * @description The OpenID Connect provider. `name` is the label of its button.
+         */
+        OidcMethod: {
+            /**
+             * Name
+             * @example Example University
+             */
+            name: string;
+        };
+        /**
+         * OidcStart
+         * @description Open `authorization_url` in the browser, and keep `verifier` private until the browser returns.
+         */
+        OidcStart: {
+            /**
+             * Authorization Url
+             * @example https://login.example.com/authorize?client_id=iarnet
+             */
+            authorization_url: string;
+            /**
+             * Verifier
+             * @example dmVyaWZpZXI
+             */
+            verifier: string;
+        };
+        /**
+         * OidcStartBody
+         * @description Where the browser returns with the result, which is `code=CODE` or `error=MESSAGE`.
+         *
+         *     By default, it returns to `/ui/sign-in/callback`, with the result in the fragment. With `loopback_port`, it
+         *     returns to `http://127.0.0.1:PORT/callback`, with the result in the query (RFC 8252, section 7.3).
+         */
+        OidcStartBody: {
+            /**
+             * Loopback Port
+             * @example 49152
+             */
+            loopback_port?: number | null;
+        };
+        /**
+         * OidcTokenBody
+         * @description The one-time code that the browser returned with, and the verifier of the same sign-in.
+         */
+        OidcTokenBody: {
+            /**
+             * Code
+             * @example Y29kZQ
+             */
+            code: string;
+            /**
+             * Verifier
+             * @example dmVyaWZpZXI
+             */
+            verifier: string;
+        };
+        /**
          * Operation
          * @description One step of a plan. It runs once all operations in `after` have succeeded.
          *
@@ -9891,6 +11170,91 @@ export interface components {
             };
         };
         /**
+         * OwnerUsageRecord
+         * @description An owner's record of one instance at constant hourly prices, clipped to the period.
+         *
+         *     Until it `is_final`, `end` is the time of the request for a `lent` record, and of the last fetch otherwise.
+         */
+        OwnerUsageRecord: {
+            /** Project */
+            project: string | null;
+            /** Kind */
+            kind: ("application" | "task" | "claim" | "allocation") | null;
+            /** Workload */
+            workload: string | null;
+            /** Title */
+            title: string | null;
+            /** Provider Id */
+            provider_id: string | null;
+            /** Direction */
+            direction: ("own" | "borrowed" | "lent") | null;
+            /** Peer Id */
+            peer_id: string | null;
+            /** Peer Name */
+            peer_name: string | null;
+            /** Instance */
+            instance: string;
+            /**
+             * Start
+             * Format: date-time
+             * @example 2026-12-24T18:00:00Z
+             */
+            start: string;
+            /**
+             * End
+             * Format: date-time
+             * @example 2026-12-24T18:00:00Z
+             */
+            end: string;
+            /** Is Final */
+            is_final: boolean;
+            resources: components["schemas"]["Resources"];
+            /** Core Price */
+            core_price: number;
+            /** Memory Price */
+            memory_price: number;
+            /** Gpu Price */
+            gpu_price: number;
+            usage: components["schemas"]["CostAmounts"];
+        };
+        /**
+         * OwnerUsageRecordList
+         * @description Owners' records, newest first. With `is_truncated`, the period has older ones.
+         */
+        OwnerUsageRecordList: {
+            /** Records */
+            records: components["schemas"]["OwnerUsageRecord"][];
+            /** Is Truncated */
+            is_truncated: boolean;
+        };
+        /**
+         * PasswordBody
+         * @description A password of at least 12 characters.
+         */
+        PasswordBody: {
+            /**
+             * Password
+             * @example correct-horse-battery
+             */
+            password: string;
+        };
+        /**
+         * PasswordChangeBody
+         * @description The caller's current password, and one of at least 12 characters to replace it.
+         */
+        PasswordChangeBody: {
+            /**
+             * Current Password
+             * @example correct-horse-battery
+             */
+            current_password: string;
+            /**
+             * New Password
+             * @example staple-battery-horse
+             */
+            new_password: string;
+        };
+        /**
          * Peer
          * @description Another node, as this node sees it.
          *
@@ -10076,6 +11440,22 @@ export interface components {
              * @default
              */
             hint: string;
+        };
+        /**
+         * PermissionView
+         * @description A permission that a binding can add. With the scope `node`, only a binding in all projects can.
+         */
+        PermissionView: {
+            /**
+             * Name
+             * @enum {string}
+             */
+            name: "app.add_capabilities" | "app.exec" | "peer.manage" | "provider.manage" | "task.run_process";
+            /**
+             * Scope
+             * @enum {string}
+             */
+            scope: "project" | "node";
         };
         /**
          * Placement
@@ -10510,6 +11890,8 @@ export interface components {
         /**
          * Preemption
          * @description The task, claim or allocation for which other work is stopped. `node` names the node that queued it.
+         *
+         *     Work that is stopped to enforce a quota has no `task_id`, and `overuse` says why.
          */
         Preemption: {
             /**
@@ -10533,6 +11915,52 @@ export interface components {
              * @example 2026-12-24T18:00:00Z
              */
             time: string;
+            /**
+             * Overuse
+             * @default
+             */
+            overuse: string;
+        };
+        /**
+         * Project
+         * @description A set of resources that roles and quotas apply to.
+         */
+        Project: {
+            /**
+             * Name
+             * @example vision
+             */
+            name: string;
+            /**
+             * Description
+             * @default
+             */
+            description: string;
+            /**
+             * Created At
+             * Format: date-time
+             * @example 2026-12-24T18:00:00Z
+             */
+            created_at: string;
+        };
+        /**
+         * ProjectList
+         * @description List of projects, ordered by name.
+         */
+        ProjectList: {
+            /** Projects */
+            projects: components["schemas"]["Project"][];
+        };
+        /**
+         * ProjectPatch
+         * @description What a project is for.
+         */
+        ProjectPatch: {
+            /**
+             * Description
+             * @example The computer vision group
+             */
+            description: string;
         };
         /**
          * ProviderAdded
@@ -11301,6 +12729,128 @@ export interface components {
             resources: components["schemas"]["Resources"];
         };
         /**
+         * Quota
+         * @description The most that all workloads of a project may use together. Null means no limit.
+         *
+         *     Attributes:
+         *         cpu_millis: Thousandths of a core. A replica of an application counts at least the one core that it can use.
+         *         gpu_millis: Thousandths of a GPU. A share counts as a whole GPU, because nothing holds a workload to it.
+         *         bandwidth_bps: Bits per second in each direction.
+         *         workloads: Replicas of applications, and active tasks, claims and allocations.
+         *         monthly_spend: The cost per calendar month (UTC), in the currency of the providers' prices.
+         *         max_priority: The highest priority that its work has against that of other projects.
+         *         grace_period_s: How long it may exceed a limit before work is stopped.
+         */
+        Quota: {
+            /**
+             * Cpu Millis
+             * @example 8000
+             */
+            cpu_millis: number | null;
+            /**
+             * Memory Bytes
+             * @example 17179869184
+             */
+            memory_bytes: number | null;
+            /** Gpu Millis */
+            gpu_millis: number | null;
+            /** Storage Bytes */
+            storage_bytes: number | null;
+            /** Bandwidth Bps */
+            bandwidth_bps: number | null;
+            /** Workloads */
+            workloads: number | null;
+            /** Monthly Spend */
+            monthly_spend: number | null;
+            /**
+             * Max Priority
+             * @default 0
+             */
+            max_priority: number;
+            /**
+             * Grace Period S
+             * @default 60
+             */
+            grace_period_s: number;
+        };
+        /**
+         * QuotaAmounts
+         * @description What counts against the limits of a `Quota`, in the same units.
+         */
+        QuotaAmounts: {
+            /**
+             * Cpu Millis
+             * @default 0
+             */
+            cpu_millis: number;
+            /**
+             * Memory Bytes
+             * @default 0
+             */
+            memory_bytes: number;
+            /**
+             * Gpu Millis
+             * @default 0
+             */
+            gpu_millis: number;
+            /**
+             * Storage Bytes
+             * @default 0
+             */
+            storage_bytes: number;
+            /**
+             * Bandwidth Bps
+             * @default 0
+             */
+            bandwidth_bps: number;
+            /**
+             * Workloads
+             * @default 0
+             */
+            workloads: number;
+        };
+        /**
+         * QuotaList
+         * @description The quota and use of each project, ordered by project.
+         */
+        QuotaList: {
+            /** Quotas */
+            quotas: components["schemas"]["QuotaStatus"][];
+        };
+        /**
+         * QuotaStatus
+         * @description A project's quota and its use.
+         *
+         *     Attributes:
+         *         spend: The cost of the current calendar month (UTC) so far.
+         *         exceeded: The limits that the use is above, and `monthly_spend` once that is used up.
+         *         exceeded_since: When work to stop was first found. It is stopped after the grace period.
+         *         undeclared: Applications and tasks that started before a limit was set, and request no amount for it.
+         */
+        QuotaStatus: {
+            /**
+             * Project
+             * @example vision
+             */
+            project: string;
+            quota: components["schemas"]["Quota"];
+            used: components["schemas"]["QuotaAmounts"];
+            /** Spend */
+            spend: number;
+            /**
+             * Exceeded
+             * @default []
+             */
+            exceeded: (("cpu_millis" | "memory_bytes" | "gpu_millis" | "storage_bytes" | "bandwidth_bps" | "workloads") | "monthly_spend")[];
+            /** Exceeded Since */
+            exceeded_since: string | null;
+            /**
+             * Undeclared
+             * @default []
+             */
+            undeclared: string[];
+        };
+        /**
          * RecentTraffic
          * @description Traffic rates and latencies over the last `over_s` seconds. Latencies are null without responses.
          *
@@ -11358,6 +12908,17 @@ export interface components {
         ReconciliationView: {
             /** Providers */
             providers: components["schemas"]["ProviderDriftReport"][];
+        };
+        /**
+         * RefreshTokenBody
+         * @description The newest refresh token of a session.
+         */
+        RefreshTokenBody: {
+            /**
+             * Refresh Token
+             * @example iarnet_refresh_0123456789abcdef_c2VjcmV0
+             */
+            refresh_token: string;
         };
         /**
          * RefsBody
@@ -11539,6 +13100,11 @@ export interface components {
         ResourceAllocation: {
             /** Allocation Id */
             allocation_id: string;
+            /**
+             * Project
+             * @example vision
+             */
+            project: string;
             /** Request Id */
             request_id: string;
             /** Requester Id */
@@ -12060,6 +13626,94 @@ export interface components {
             warnings: string[];
         };
         /**
+         * RoleBinding
+         * @description The role of a user, or of a group of the identity provider, in one project or in all.
+         *
+         *     Attributes:
+         *         project: Null for all projects, and for the node.
+         *         permissions: Actions that the subject has in addition to those of the role.
+         */
+        RoleBinding: {
+            /**
+             * Subject Kind
+             * @default user
+             * @enum {string}
+             */
+            subject_kind: "user" | "group";
+            /**
+             * Subject
+             * @example alice
+             */
+            subject: string;
+            /**
+             * Role
+             * @enum {string}
+             */
+            role: "viewer" | "deployer" | "operator" | "administrator";
+            /** Project */
+            project: string | null;
+            /**
+             * Permissions
+             * @default []
+             */
+            permissions: ("app.add_capabilities" | "app.exec" | "peer.manage" | "provider.manage" | "task.run_process")[];
+        };
+        /**
+         * RoleBindingBody
+         * @description A role, and the permissions that are added to it.
+         */
+        RoleBindingBody: {
+            /**
+             * Role
+             * @example deployer
+             * @enum {string}
+             */
+            role: "viewer" | "deployer" | "operator" | "administrator";
+            /**
+             * Permissions
+             * @default []
+             * @example [
+             *       "app.exec"
+             *     ]
+             */
+            permissions?: ("app.add_capabilities" | "app.exec" | "peer.manage" | "provider.manage" | "task.run_process")[];
+        };
+        /**
+         * RoleBindingList
+         * @description List of role bindings, ordered by project and subject.
+         */
+        RoleBindingList: {
+            /** Bindings */
+            bindings: components["schemas"]["RoleBinding"][];
+        };
+        /**
+         * RoleList
+         * @description The roles, from the lowest to the highest. Everyone with any binding also has the `member_actions`.
+         */
+        RoleList: {
+            /** Roles */
+            roles: components["schemas"]["RoleView"][];
+            /** Member Actions */
+            member_actions: ("account.manage" | "account.read" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.exec" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "docs.read" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.impersonate" | "node.manage_secrets" | "node.read" | "node.read_files" | "node.read_logs" | "payload.decode" | "payload.encode" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
+            /** Permissions */
+            permissions: components["schemas"]["PermissionView"][];
+        };
+        /**
+         * RoleView
+         * @description What a role grants when it is bound in one project, and when it is bound in all.
+         */
+        RoleView: {
+            /**
+             * Name
+             * @enum {string}
+             */
+            name: "viewer" | "deployer" | "operator" | "administrator";
+            /** Project Actions */
+            project_actions: ("account.manage" | "account.read" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.exec" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "docs.read" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.impersonate" | "node.manage_secrets" | "node.read" | "node.read_files" | "node.read_logs" | "payload.decode" | "payload.encode" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
+            /** All Projects Actions */
+            all_projects_actions: ("account.manage" | "account.read" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.exec" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "docs.read" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.impersonate" | "node.manage_secrets" | "node.read" | "node.read_files" | "node.read_logs" | "payload.decode" | "payload.encode" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
+        };
+        /**
          * RollbackBody
          * @description Rollback request.
          *
@@ -12075,6 +13729,17 @@ export interface components {
              * @enum {string}
              */
             on_failure?: "rollback" | "hold" | "auto";
+        };
+        /**
+         * RotatedKey
+         * @description The key that signs access tokens from now on.
+         */
+        RotatedKey: {
+            /**
+             * Id
+             * @example 0123456789abcdef
+             */
+            id: string;
         };
         /**
          * RouteBackend
@@ -12497,6 +14162,18 @@ export interface components {
             services: components["schemas"]["CatalogService"][];
         };
         /**
+         * SignInMethods
+         * @description How users sign in. `password` is false while there is no local user. A bearer token is always accepted.
+         */
+        SignInMethods: {
+            /**
+             * Password
+             * @example true
+             */
+            password: boolean;
+            oidc: components["schemas"]["OidcMethod"] | null;
+        };
+        /**
          * SimulatedProvider
          * @description An idle Docker engine on a machine of its own, which is registered with this node.
          */
@@ -12827,6 +14504,11 @@ export interface components {
              * @enum {string}
              */
             kind: "task" | "claim" | "allocation";
+            /**
+             * Project
+             * @default default
+             */
+            project: string;
             claim: components["schemas"]["ClaimState"] | null;
             spec: components["schemas"]["TaskSpec"];
             terms: components["schemas"]["AllocationTerms"] | null;
@@ -13154,7 +14836,7 @@ export interface components {
         };
         /**
          * TaskPage
-         * @description A page of tasks. `counts` covers all tasks, by state. Pass `next` as `before` to get the next page.
+         * @description A page of tasks. `counts` covers all pages, by state. Pass `next` as `before` to get the next page.
          */
         TaskPage: {
             /** Tasks */
@@ -13198,7 +14880,9 @@ export interface components {
         };
         /**
          * TaskResources
-         * @description A task's reservation and limits, in the units of `Resources`. Zero storage means no disk limit.
+         * @description A task's reservation and limits, in the units of `Resources`, and its bandwidth in bits per second.
+         *
+         *     Zero storage or bandwidth means no limit.
          */
         TaskResources: {
             /**
@@ -13221,6 +14905,11 @@ export interface components {
              * @default 0
              */
             gpu_millis: number;
+            /**
+             * Bandwidth Bps
+             * @default 0
+             */
+            bandwidth_bps: number;
         };
         /**
          * TaskSpec
@@ -13306,7 +14995,8 @@ export interface components {
              *       "cpu_millis": 1000,
              *       "memory_bytes": 268435456,
              *       "storage_bytes": 0,
-             *       "gpu_millis": 0
+             *       "gpu_millis": 0,
+             *       "bandwidth_bps": 0
              *     }
              */
             resources: components["schemas"]["TaskResources"];
@@ -13417,6 +15107,12 @@ export interface components {
              * @example web
              */
             name: string;
+            /**
+             * Project
+             * @default default
+             * @example vision
+             */
+            project: string;
             /** Actor */
             actor: string;
             /**
@@ -13549,6 +15245,60 @@ export interface components {
              * @default 0
              */
             attempt: number;
+        };
+        /**
+         * TokenPair
+         * @description The tokens of a session, named as in RFC 6749. `expires_in` is the access token's lifetime in seconds.
+         *
+         *     A refresh token works once. Using it again revokes the session, so clients that share one must take turns.
+         */
+        TokenPair: {
+            /**
+             * Access Token
+             * @example eyJhbGciOiJIUzI1NiJ9.e30.c2lnbmF0dXJl
+             */
+            access_token: string;
+            /**
+             * Token Type
+             * @default Bearer
+             * @constant
+             */
+            token_type: "Bearer";
+            /**
+             * Expires In
+             * @example 900
+             */
+            expires_in: number;
+            /**
+             * Refresh Token
+             * @example iarnet_refresh_0123456789abcdef_c2VjcmV0
+             */
+            refresh_token: string;
+            /**
+             * Username
+             * @example ada
+             */
+            username: string;
+        };
+        /**
+         * TokenScope
+         * @description The most that an API token may do. Its owner's current permissions limit it too.
+         *
+         *     Attributes:
+         *         projects: Null for all projects, and for the node.
+         *         role: Allows this role's actions. Without `role` and `actions`, all actions are allowed.
+         *         actions: Allows these actions.
+         */
+        TokenScope: {
+            /** Projects */
+            projects: string[] | null;
+            /** Role */
+            role: ("viewer" | "deployer" | "operator" | "administrator") | null;
+            /**
+             * Actions
+             * @default []
+             */
+            actions: ("account.manage" | "account.read" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.exec" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "docs.read" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.impersonate" | "node.manage_secrets" | "node.read" | "node.read_files" | "node.read_logs" | "payload.decode" | "payload.encode" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
         };
         /**
          * Topology
@@ -13709,6 +15459,99 @@ export interface components {
             p95_s: (number | null)[] | null;
         };
         /**
+         * User
+         * @description A person or a service account.
+         *
+         *     Attributes:
+         *         issuer: The identity provider of a single sign-on user; null for a local user.
+         *         subject: The user's ID at that provider.
+         *         groups: The provider's groups as of the last sign-in, or those that an administrator gave a local user.
+         */
+        User: {
+            /**
+             * Name
+             * @example ada
+             */
+            name: string;
+            /** Issuer */
+            issuer: string | null;
+            /** Subject */
+            subject: string | null;
+            /**
+             * Groups
+             * @default []
+             * @example [
+             *       "robotics"
+             *     ]
+             */
+            groups: string[];
+            /**
+             * Has Password
+             * @default false
+             */
+            has_password: boolean;
+            /**
+             * Disabled
+             * @default false
+             */
+            disabled: boolean;
+            /**
+             * Created At
+             * Format: date-time
+             * @example 2026-12-24T18:00:00Z
+             */
+            created_at: string;
+            /** Signed In At */
+            signed_in_at: string | null;
+        };
+        /**
+         * UserBody
+         * @description A local user. Without a password, it is a service account, which can use only API tokens.
+         */
+        UserBody: {
+            /**
+             * Name
+             * @example ada
+             */
+            name: string;
+            /**
+             * Password
+             * @example correct-horse-battery
+             */
+            password?: string | null;
+            /**
+             * Groups
+             * @default []
+             * @example [
+             *       "robotics"
+             *     ]
+             */
+            groups?: string[];
+        };
+        /**
+         * UserList
+         * @description Local and single sign-on users.
+         */
+        UserList: {
+            /** Users */
+            users: components["schemas"]["User"][];
+        };
+        /**
+         * UserPatch
+         * @description The fields to change. `groups` replaces the groups of a local user.
+         */
+        UserPatch: {
+            /** Disabled */
+            disabled?: boolean | null;
+            /**
+             * Groups
+             * @example [
+             *       "robotics"
+             *     ]
+             */
+            groups?: string[] | null;
+        };
+        /**
          * Variable
          * @description An environment variable. `component` is null for an application variable, and `value` is null for a secret.
          *
@@ -13775,6 +15618,13 @@ export interface components {
              * @default []
              */
             compose_files?: string[];
+        };
+        /**
+         * VerifyAuditBody
+         * @description A checkpoint that the log must contain. Without one, the removal of the newest records is not detected.
+         */
+        VerifyAuditBody: {
+            checkpoint?: components["schemas"]["AuditCheckpointInput"] | null;
         };
         /**
          * VmOptions
@@ -14272,6 +16122,26 @@ export interface components {
             gpu_millis?: number | null;
         };
         /**
+         * TokenScope
+         * @description The most that an API token may do. Its owner's current permissions limit it too.
+         *
+         *     Attributes:
+         *         projects: Null for all projects, and for the node.
+         *         role: Allows this role's actions. Without `role` and `actions`, all actions are allowed.
+         *         actions: Allows these actions.
+         */
+        TokenScopeInput: {
+            /** Projects */
+            projects: string[] | null;
+            /** Role */
+            role?: ("viewer" | "deployer" | "operator" | "administrator") | null;
+            /**
+             * Actions
+             * @default []
+             */
+            actions?: ("account.manage" | "account.read" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.exec" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "docs.read" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.impersonate" | "node.manage_secrets" | "node.read" | "node.read_files" | "node.read_logs" | "payload.decode" | "payload.encode" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
+        };
+        /**
          * PlacementConstraints
          * @description Restrictions and preferences for where a workload runs. An empty field restricts nothing.
          *
@@ -14333,6 +16203,51 @@ export interface components {
              * @default []
              */
             data?: string[];
+        };
+        /**
+         * Quota
+         * @description The most that all workloads of a project may use together. Null means no limit.
+         *
+         *     Attributes:
+         *         cpu_millis: Thousandths of a core. A replica of an application counts at least the one core that it can use.
+         *         gpu_millis: Thousandths of a GPU. A share counts as a whole GPU, because nothing holds a workload to it.
+         *         bandwidth_bps: Bits per second in each direction.
+         *         workloads: Replicas of applications, and active tasks, claims and allocations.
+         *         monthly_spend: The cost per calendar month (UTC), in the currency of the providers' prices.
+         *         max_priority: The highest priority that its work has against that of other projects.
+         *         grace_period_s: How long it may exceed a limit before work is stopped.
+         */
+        QuotaInput: {
+            /**
+             * Cpu Millis
+             * @example 8000
+             */
+            cpu_millis?: number | null;
+            /**
+             * Memory Bytes
+             * @example 17179869184
+             */
+            memory_bytes?: number | null;
+            /** Gpu Millis */
+            gpu_millis?: number | null;
+            /** Storage Bytes */
+            storage_bytes?: number | null;
+            /** Bandwidth Bps */
+            bandwidth_bps?: number | null;
+            /** Workloads */
+            workloads?: number | null;
+            /** Monthly Spend */
+            monthly_spend?: number | null;
+            /**
+             * Max Priority
+             * @default 0
+             */
+            max_priority?: number;
+            /**
+             * Grace Period S
+             * @default 60
+             */
+            grace_period_s?: number;
         };
         /**
          * CompatBalancing
@@ -14430,7 +16345,8 @@ export interface components {
              *       "cpu_millis": 1000,
              *       "memory_bytes": 268435456,
              *       "storage_bytes": 0,
-             *       "gpu_millis": 0
+             *       "gpu_millis": 0,
+             *       "bandwidth_bps": 0
              *     }
              */
             resources?: components["schemas"]["TaskResourcesInput"];
@@ -14541,7 +16457,9 @@ export interface components {
         };
         /**
          * TaskResources
-         * @description A task's reservation and limits, in the units of `Resources`. Zero storage means no disk limit.
+         * @description A task's reservation and limits, in the units of `Resources`, and its bandwidth in bits per second.
+         *
+         *     Zero storage or bandwidth means no limit.
          */
         TaskResourcesInput: {
             /**
@@ -14564,6 +16482,11 @@ export interface components {
              * @default 0
              */
             gpu_millis?: number;
+            /**
+             * Bandwidth Bps
+             * @default 0
+             */
+            bandwidth_bps?: number;
         };
         /**
          * DeviceNeeds
@@ -14685,6 +16608,22 @@ export interface components {
             /** Data */
             data?: string | null;
         };
+        /**
+         * AuditCheckpoint
+         * @description The end of the chain at some time. Kept outside the database, it proves that no earlier record was lost.
+         */
+        AuditCheckpointInput: {
+            /**
+             * Sequence
+             * @example 42
+             */
+            sequence: number;
+            /**
+             * Hash
+             * @example 5f70bf18a086007016e948b04aed3b82103a36bea41755b6cddfaf10ace3c6ef
+             */
+            hash: string;
+        };
     };
     responses: never;
     parameters: never;
@@ -14725,7 +16664,10 @@ export interface operations {
     };
     getMetrics: {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
+            };
             header?: never;
             path?: never;
             cookie?: never;
@@ -14841,7 +16783,10 @@ export interface operations {
     };
     compatApps: {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
+            };
             header?: never;
             path?: never;
             cookie?: never;
@@ -14869,7 +16814,10 @@ export interface operations {
     };
     compatCreateApp: {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
+            };
             header?: never;
             path?: never;
             cookie?: never;
@@ -15176,7 +17124,10 @@ export interface operations {
     };
     compatApplications: {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
+            };
             header?: never;
             path?: never;
             cookie?: never;
@@ -15266,7 +17217,10 @@ export interface operations {
     };
     compatListTasks: {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
+            };
             header?: never;
             path?: never;
             cookie?: never;
@@ -15294,7 +17248,10 @@ export interface operations {
     };
     compatCreateTask: {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
+            };
             header?: never;
             path?: never;
             cookie?: never;
@@ -15446,7 +17403,10 @@ export interface operations {
     };
     compatListGpuClaims: {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
+            };
             header?: never;
             path?: never;
             cookie?: never;
@@ -15474,7 +17434,10 @@ export interface operations {
     };
     compatCreateGpuClaim: {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
+            };
             header?: never;
             path?: never;
             cookie?: never;
@@ -15567,6 +17530,8 @@ export interface operations {
             query?: {
                 /** @description Time in which the container must start. */
                 timeout_s?: number;
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
             };
             header?: never;
             path?: never;
@@ -15602,6 +17567,8 @@ export interface operations {
             query?: {
                 /** @description Filter by application. */
                 app?: string;
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
             };
             header?: never;
             path?: never;
@@ -15730,6 +17697,8 @@ export interface operations {
             query?: {
                 /** @description Filter by application. */
                 app?: string;
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
             };
             header?: never;
             path?: never;
@@ -15855,6 +17824,8 @@ export interface operations {
             query?: {
                 /** @description Filter by application. */
                 app?: string;
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
             };
             header?: never;
             path?: never;
@@ -16014,6 +17985,8 @@ export interface operations {
                 order?: "name" | "updated";
                 offset?: number;
                 limit?: number;
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
             };
             header?: never;
             path?: never;
@@ -16042,7 +18015,10 @@ export interface operations {
     };
     createApp: {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
+            };
             header?: never;
             path?: never;
             cookie?: never;
@@ -16200,7 +18176,10 @@ export interface operations {
     };
     importApp: {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
+            };
             header?: never;
             path: {
                 app: string;
@@ -16300,7 +18279,10 @@ export interface operations {
     };
     listRefs: {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
+            };
             header?: never;
             path?: never;
             cookie?: never;
@@ -16332,7 +18314,10 @@ export interface operations {
     };
     analyzeRepository: {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
+            };
             header?: never;
             path?: never;
             cookie?: never;
@@ -16364,7 +18349,10 @@ export interface operations {
     };
     planApp: {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
+            };
             header?: never;
             path: {
                 app: string;
@@ -16398,7 +18386,10 @@ export interface operations {
     };
     deployApp: {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
+            };
             header?: never;
             path: {
                 app: string;
@@ -16492,7 +18483,10 @@ export interface operations {
     };
     retryApp: {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
+            };
             header?: never;
             path: {
                 app: string;
@@ -16698,6 +18692,8 @@ export interface operations {
                 /** @description Repeat it to match any of several. */
                 status?: ("running" | "succeeded" | "failed" | "rolled-back" | "cancelled")[];
                 limit?: number;
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
             };
             header?: never;
             path?: never;
@@ -17248,7 +19244,10 @@ export interface operations {
     };
     patchSettings: {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
+            };
             header?: never;
             path: {
                 app: string;
@@ -17349,6 +19348,8 @@ export interface operations {
             query?: {
                 /** @description Filter by application. */
                 app?: string;
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
             };
             header?: never;
             path?: never;
@@ -17477,6 +19478,8 @@ export interface operations {
             query?: {
                 /** @description Filter by application. */
                 app?: string;
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
             };
             header?: never;
             path?: never;
@@ -17602,6 +19605,8 @@ export interface operations {
             query?: {
                 /** @description Filter by application. */
                 app?: string;
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
             };
             header?: never;
             path?: never;
@@ -17820,7 +19825,10 @@ export interface operations {
     };
     listRegistries: {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
+            };
             header?: never;
             path?: never;
             cookie?: never;
@@ -17848,7 +19856,10 @@ export interface operations {
     };
     putRegistry: {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
+            };
             header?: never;
             path: {
                 registry: string;
@@ -17882,7 +19893,10 @@ export interface operations {
     };
     deleteRegistry: {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
+            };
             header?: never;
             path: {
                 registry: string;
@@ -18184,6 +20198,8 @@ export interface operations {
         parameters: {
             query?: {
                 provider?: string;
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
             };
             header?: never;
             path?: never;
@@ -18303,7 +20319,10 @@ export interface operations {
     };
     listSecrets: {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
+            };
             header?: never;
             path?: never;
             cookie?: never;
@@ -18331,7 +20350,10 @@ export interface operations {
     };
     putSecret: {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
+            };
             header?: never;
             path: {
                 name: string;
@@ -18367,6 +20389,8 @@ export interface operations {
         parameters: {
             query?: {
                 force?: boolean;
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
             };
             header?: never;
             path: {
@@ -18397,6 +20421,8 @@ export interface operations {
         parameters: {
             query?: {
                 app?: string;
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
             };
             header?: never;
             path?: never;
@@ -18550,7 +20576,10 @@ export interface operations {
     };
     listAppUsage: {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
+            };
             header?: never;
             path?: never;
             cookie?: never;
@@ -18578,7 +20607,10 @@ export interface operations {
     };
     listTaskUsage: {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
+            };
             header?: never;
             path?: never;
             cookie?: never;
@@ -18736,6 +20768,8 @@ export interface operations {
             query?: {
                 /** @description The number of recent events for each application. */
                 logs?: number;
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
             };
             header?: never;
             path?: never;
@@ -19156,6 +21190,926 @@ export interface operations {
             };
         };
     };
+    listSignInMethods: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["SignInMethods"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    login: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["LoginBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["TokenPair"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    refreshSession: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["RefreshTokenBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["TokenPair"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    logout: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["RefreshTokenBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    startSingleSignOn: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["OidcStartBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["OidcStart"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    finishSingleSignOn: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["OidcTokenBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["TokenPair"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    getCaller: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Caller"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    changePassword: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["PasswordChangeBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    listUsers: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["UserList"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    createUser: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["UserBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            201: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["User"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    getUser: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                username: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["User"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    deleteUser: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                username: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    updateUser: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                username: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["UserPatch"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["User"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    resetPassword: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                username: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["PasswordBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    revokeUserCredentials: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                username: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    listApiTokens: {
+        parameters: {
+            query?: {
+                /** @description Include the tokens of other users; needs `user.read`. */
+                all_users?: boolean;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ApiTokenList"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    createApiToken: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["ApiTokenBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            201: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["CreatedApiToken"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    revokeApiToken: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                token_id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    rotateSigningKey: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["KeyRotationBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["RotatedKey"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    listProjects: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ProjectList"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    createProject: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["CreateProjectBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            201: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Project"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    getProject: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                project: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Project"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    deleteProject: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                project: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    patchProject: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                project: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["ProjectPatch"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Project"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    listRoles: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["RoleList"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    listRoleBindings: {
+        parameters: {
+            query?: {
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["RoleBindingList"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    putNodeRoleBinding: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                subject_kind: "user" | "group";
+                subject: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["RoleBindingBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["RoleBinding"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    deleteNodeRoleBinding: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                subject_kind: "user" | "group";
+                subject: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    putProjectRoleBinding: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                project: string;
+                subject_kind: "user" | "group";
+                subject: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["RoleBindingBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["RoleBinding"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    deleteProjectRoleBinding: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                project: string;
+                subject_kind: "user" | "group";
+                subject: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
     listGroups: {
         parameters: {
             query?: never;
@@ -19526,6 +22480,8 @@ export interface operations {
                 limit?: number;
                 /** @description Only allocations that are older than this one. */
                 before?: string;
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
             };
             header?: never;
             path?: never;
@@ -19554,7 +22510,10 @@ export interface operations {
     };
     requestAllocation: {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
+            };
             header?: never;
             path?: never;
             cookie?: never;
@@ -19670,6 +22629,129 @@ export interface operations {
                 content: {
                     "application/json": components["schemas"]["ResourceAllocation"];
                 };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    listQuotas: {
+        parameters: {
+            query?: {
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["QuotaList"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    getQuota: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                project: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["QuotaStatus"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    setQuota: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                project: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["QuotaInput"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["QuotaStatus"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    deleteQuota: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                project: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
             };
             default: {
                 headers: {
@@ -19887,7 +22969,10 @@ export interface operations {
     };
     listTaskTemplates: {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
+            };
             header?: never;
             path?: never;
             cookie?: never;
@@ -19915,7 +23000,10 @@ export interface operations {
     };
     getTaskTemplate: {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
+            };
             header?: never;
             path: {
                 template: string;
@@ -19945,7 +23033,10 @@ export interface operations {
     };
     putTaskTemplate: {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
+            };
             header?: never;
             path: {
                 template: string;
@@ -19979,7 +23070,10 @@ export interface operations {
     };
     deleteTaskTemplate: {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
+            };
             header?: never;
             path: {
                 template: string;
@@ -20007,7 +23101,10 @@ export interface operations {
     };
     renderTaskTemplate: {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
+            };
             header?: never;
             path: {
                 template: string;
@@ -20153,6 +23250,152 @@ export interface operations {
             };
         };
     };
+    getCostReport: {
+        parameters: {
+            query?: {
+                /** @description `application` has one row for all of a project's tasks, claims or allocations, and `task` a row for each. `peer` and `lease` cover only work on peers and for peers, with the owner's figures. */
+                by?: "application" | "task" | "project" | "provider" | "peer" | "lease";
+                /** @description The most rows to return. */
+                limit?: number;
+                /** @description Defaults to the start of the month (UTC) in which the period ends. */
+                start?: string;
+                /** @description Not included. Defaults to now. */
+                end?: string;
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["CostReport"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    exportCostReport: {
+        parameters: {
+            query?: {
+                /** @description `application` has one row for all of a project's tasks, claims or allocations, and `task` a row for each. `peer` and `lease` cover only work on peers and for peers, with the owner's figures. */
+                by?: "application" | "task" | "project" | "provider" | "peer" | "lease";
+                /** @description Defaults to the start of the month (UTC) in which the period ends. */
+                start?: string;
+                /** @description Not included. Defaults to now. */
+                end?: string;
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "text/csv": string;
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    listOwnerUsageRecords: {
+        parameters: {
+            query?: {
+                /** @description A peer's name or ID. */
+                peer?: string;
+                /** @description The most rows to return. */
+                limit?: number;
+                /** @description Defaults to the start of the month (UTC) in which the period ends. */
+                start?: string;
+                /** @description Not included. Defaults to now. */
+                end?: string;
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["OwnerUsageRecordList"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    listCostAdvice: {
+        parameters: {
+            query?: {
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["CostAdviceList"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
     listTasks: {
         parameters: {
             query?: {
@@ -20163,6 +23406,8 @@ export interface operations {
                 before?: string;
                 /** @description Only tasks whose ID or name contains this. */
                 search?: string;
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
             };
             header?: never;
             path?: never;
@@ -20191,7 +23436,10 @@ export interface operations {
     };
     submitTasks: {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
+            };
             header?: never;
             path?: never;
             cookie?: never;
@@ -20223,7 +23471,10 @@ export interface operations {
     };
     getTaskQueue: {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
+            };
             header?: never;
             path?: never;
             cookie?: never;
@@ -20383,6 +23634,8 @@ export interface operations {
                 /** @description Only decisions for this kind of workload. */
                 kind?: "application" | "task" | "claim" | "allocation";
                 limit?: number;
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
             };
             header?: never;
             path?: never;
@@ -20474,7 +23727,10 @@ export interface operations {
     };
     simulate: {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
+            };
             header?: never;
             path?: never;
             cookie?: never;
@@ -20506,7 +23762,10 @@ export interface operations {
     };
     getTaskFileLimits: {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
+            };
             header?: never;
             path?: never;
             cookie?: never;
@@ -20539,6 +23798,8 @@ export interface operations {
                 type?: "file" | "directory";
                 /** @description Make a single file executable. */
                 executable?: boolean;
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
             };
             header?: never;
             path?: never;
@@ -20638,6 +23899,8 @@ export interface operations {
                 /** @description Only claims that are, or are not, in a final phase. */
                 finished?: boolean;
                 limit?: number;
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
             };
             header?: never;
             path?: never;
@@ -20666,7 +23929,10 @@ export interface operations {
     };
     createClaim: {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
+            };
             header?: never;
             path?: never;
             cookie?: never;
@@ -20814,7 +24080,10 @@ export interface operations {
     };
     adoptApp: {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
+            };
             header?: never;
             path: {
                 app: string;
@@ -21161,6 +24430,144 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["CodecPayloads"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    listAuditRecords: {
+        parameters: {
+            query?: {
+                before?: number;
+                limit?: number;
+                actor?: string;
+                source?: string;
+                action?: string;
+                target?: string;
+                outcome?: "succeeded" | "failed" | "denied" | "unknown";
+                since?: string;
+                until?: string;
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["AuditRecordList"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    exportAuditRecords: {
+        parameters: {
+            query?: {
+                actor?: string;
+                source?: string;
+                action?: string;
+                target?: string;
+                outcome?: "succeeded" | "failed" | "denied" | "unknown";
+                since?: string;
+                until?: string;
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description One record per line */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/x-ndjson": string;
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    getAuditCheckpoint: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["AuditCheckpoint"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    verifyAuditLog: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["VerifyAuditBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["AuditVerification"];
                 };
             };
             default: {

@@ -40,6 +40,16 @@ export function createPersistentStore(key: string): Store<string | null> {
   };
 }
 
+/** Create a store whose value each tab keeps for itself. A new tab starts with the value that was set last. */
+export function createTabStore(key: string): Store<string | null> {
+  if (typeof window === "undefined") return createStore<string | null>(null);
+  const store = createStore((sessionStorage.getItem(key) ?? localStorage.getItem(key)) || null);
+  store.subscribe(() => {
+    for (const storage of [sessionStorage, localStorage]) storage.setItem(key, store.get() ?? "");
+  });
+  return store;
+}
+
 /** Return a store's value, and render again when it changes. */
 export function useStore<T>(store: Store<T>): T {
   return useSyncExternalStore(store.subscribe, store.get);

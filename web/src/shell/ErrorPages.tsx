@@ -1,6 +1,9 @@
-import { Compass, type LucideIcon, RotateCw, TriangleAlert } from "lucide-react";
+import { useMutation } from "@tanstack/react-query";
+import { Compass, Lock, type LucideIcon, RotateCw, TriangleAlert } from "lucide-react";
 import type { ReactNode } from "react";
 import { Link, useRouteError } from "react-router";
+import type { Action } from "@/api/caller";
+import { loadCaller } from "@/api/live";
 import { Button } from "@/components/Button";
 import { Problem } from "@/components/Problem";
 import { useDocumentTitle } from "@/lib/hooks";
@@ -30,6 +33,32 @@ export function NotFoundPage() {
     <Notice icon={Compass} title={t("notFound.title")} description={t("notFound.description")}>
       <Button asChild>
         <Link to="/">{t("notFound.action")}</Link>
+      </Button>
+    </Notice>
+  );
+}
+
+/** Say that the user lacks the permission for a page. */
+export function ForbiddenPage({ action }: { action: Action }) {
+  const t = useT();
+  return (
+    <Notice icon={Lock} title={t("forbidden.title")} description={t("forbidden.description", { action })}>
+      <Button asChild>
+        <Link to="/">{t("notFound.action")}</Link>
+      </Button>
+    </Notice>
+  );
+}
+
+/** Tell a user without any role what to do. */
+export function NoRolePage({ name }: { name: string }) {
+  const t = useT();
+  const check = useMutation({ mutationFn: loadCaller });
+  return (
+    <Notice icon={Lock} title={t("noAccess.title")} description={t("noAccess.description", { name })}>
+      <Button loading={check.isPending} onClick={() => check.mutate()}>
+        <RotateCw />
+        {t("noAccess.check")}
       </Button>
     </Notice>
   );

@@ -1,10 +1,12 @@
 import { useEffect, useRef, useState } from "react";
-import { Outlet, useLocation, useNavigation, useNavigationType } from "react-router";
+import { useLocation, useNavigation, useNavigationType } from "react-router";
 import { Toaster } from "sonner";
+import { caller } from "@/api/caller";
 import { token } from "@/api/token";
 import { useStore } from "@/lib/store";
 import { ConnectionBanner } from "./ConnectionBanner";
 import { useT } from "./locales";
+import { PageGuard } from "./PageGuard";
 import { PhoneHeader } from "./PhoneHeader";
 import { CommandPalette } from "./palette/CommandPalette";
 import { Sidebar } from "./Sidebar";
@@ -12,7 +14,10 @@ import { SignInPage } from "./SignInPage";
 
 /** Show the current page with the navigation, or the sign-in page. */
 export function Layout() {
-  return useStore(token) ? <SignedInLayout /> : <SignInPage />;
+  const isSignedIn = useStore(token) !== null;
+  const who = useStore(caller);
+  if (!isSignedIn) return <SignInPage />;
+  return who ? <SignedInLayout key={who.name} /> : <ConnectionBanner />;
 }
 
 function SignedInLayout() {
@@ -42,7 +47,7 @@ function SignedInLayout() {
         tabIndex={-1}
         className="mx-auto flex w-full max-w-[100rem] flex-1 flex-col p-4 outline-none lg:px-8 lg:py-6"
       >
-        <Outlet />
+        <PageGuard />
         <div id="overlays" />
       </main>
       <CommandPalette open={isPaletteOpen} onOpenChange={setPaletteOpen} />

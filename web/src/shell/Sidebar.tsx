@@ -1,10 +1,12 @@
 import { useQuery } from "@tanstack/react-query";
 import { LogOut, Search } from "lucide-react";
 import { Link, NavLink } from "react-router";
+import { useCanOpen } from "@/access";
 import { useConnection } from "@/api/live";
 import { nodeQuery } from "@/api/queries";
 import { IconButton } from "@/components/Button";
 import { StatusDot } from "@/components/StatusBadge";
+import { AccountMenu } from "./AccountMenu";
 import { Logo } from "./Logo";
 import { useT } from "./locales";
 import { NAVIGATION } from "./navigation";
@@ -17,6 +19,7 @@ const CONNECTION_TONES = { connecting: "neutral", connected: "success", disconne
 export function Sidebar({ onSearch, onNavigate }: { onSearch: () => void; onNavigate?: () => void }) {
   const t = useT();
   const node = useQuery(nodeQuery).data;
+  const canOpen = useCanOpen();
   const state = useConnection();
   return (
     <div className="flex h-full flex-col gap-3 overflow-y-auto p-3">
@@ -36,7 +39,7 @@ export function Sidebar({ onSearch, onNavigate }: { onSearch: () => void; onNavi
         </kbd>
       </button>
       <nav aria-label={t("nav.label")} className="flex flex-1 flex-col gap-0.5">
-        {NAVIGATION.map(({ name, to, icon: Icon }) => (
+        {NAVIGATION.filter(({ to }) => canOpen(to)).map(({ name, to, icon: Icon }) => (
           <NavLink
             key={to}
             to={to}
@@ -63,6 +66,7 @@ export function Sidebar({ onSearch, onNavigate }: { onSearch: () => void; onNavi
       </div>
       <div className="-mx-3 -mb-1 flex border-t px-3 pt-2">
         <Preferences />
+        <AccountMenu />
         <IconButton label={t("signOut")} className="ml-auto" onClick={signOut}>
           <LogOut />
         </IconButton>

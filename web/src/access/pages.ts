@@ -1,0 +1,45 @@
+import { matchPath } from "react-router";
+import type { Action } from "@/api/caller";
+
+/** The permission that each page needs. The first pattern that matches applies. */
+const PAGE_ACTIONS: readonly (readonly [pattern: string, action: Action])[] = [
+  ["/", "app.read"],
+  ["/import", "app.create"],
+  ["/apps/:app/logs", "logs.read"],
+  ["/apps/:app/variables", "app.configure"],
+  ["/apps/:app/domains", "traffic.read"],
+  ["/apps/:app/volumes", "volume.read"],
+  ["/apps/:app/terminal", "app.exec"],
+  ["/apps/:app/orchestration", "app.configure"],
+  ["/apps/:app/code", "code.read"],
+  ["/apps/*", "app.read"],
+  ["/tasks/new", "task.run"],
+  ["/tasks/*", "task.read"],
+  ["/gpus", "provider.read"],
+  ["/gpus/claims/new", "task.run"],
+  ["/gpus/claims/*", "task.read"],
+  ["/scheduling/policy", "provider.read"],
+  ["/scheduling/simulation", "placement.simulate"],
+  ["/scheduling/pools", "provider.read"],
+  ["/scheduling/groups", "group.read"],
+  ["/scheduling/*", "task.read"],
+  ["/resources", "provider.read"],
+  ["/network", "network.read"],
+  ["/status", "app.read"],
+  ["/host", "node.read"],
+  ["/node-log", "node.read_logs"],
+  ["/projects", "project.read"],
+  ["/projects/quotas", "quota.read"],
+  ["/costs/*", "cost.read"],
+  ["/access/users", "user.read"],
+  ["/access/bindings", "binding.read"],
+  ["/access/tokens", "account.read"],
+  ["/access/*", "role.read"],
+  ["/audit", "audit.read"],
+];
+
+/** Return the permission that the page at a path needs, or undefined if there is no such page. */
+export function findPageAction(path: string): Action | undefined {
+  const pathname = path.split("?")[0] ?? "";
+  return PAGE_ACTIONS.find(([pattern]) => matchPath(pattern, pathname))?.[1];
+}
