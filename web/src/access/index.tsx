@@ -20,11 +20,11 @@ export function useCan(): (action: Action, project?: string) => boolean {
 }
 
 /** Return a function that says whether the user may open the page at a path. */
-export function useCanOpen(): (path: string) => boolean {
+export function useCanOpen(): (path: string, project?: string) => boolean {
   const can = useCan();
-  return (path) => {
+  return (path, project) => {
     const action = findPageAction(path);
-    return !action || can(action);
+    return !action || can(action, project);
   };
 }
 

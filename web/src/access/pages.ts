@@ -8,6 +8,7 @@ const PAGE_ACTIONS: readonly (readonly [pattern: string, action: Action])[] = [
   ["/apps/:app/logs", "logs.read"],
   ["/apps/:app/variables", "app.configure"],
   ["/apps/:app/domains", "traffic.read"],
+  ["/apps/:app/firewall", "firewall.read"],
   ["/apps/:app/volumes", "volume.read"],
   ["/apps/:app/terminal", "app.exec"],
   ["/apps/:app/orchestration", "app.configure"],

@@ -13,8 +13,9 @@ const LIST_KEYS = {
   peer: ["peers", "groups"],
   group: ["groups"],
   pool: ["pools"],
-  project: ["projects", "quotas"],
+  project: ["projects", "quotas", "bindings"],
   task: ["tasks", "placements", "quotas"],
+  user: ["users", "tokens"],
   task_template: ["task-templates"],
 };
 const LIVE_KEYS: readonly unknown[] = ["node", "app", "task", ...Object.values(LIST_KEYS).flat()];

@@ -38,11 +38,8 @@ export function watchChanges(): void {
   };
   token.subscribe(restart);
   storedSession.subscribe(restart);
-  selectedProject.subscribe(() => {
-    queryClient.removeQueries({ type: "inactive" });
-    // By then, the page has dropped the queries that the user may not run in this project.
-    setTimeout(() => void queryClient.cancelQueries().then(() => queryClient.invalidateQueries()));
-  });
+  // After the timeout, the page has dropped the queries that the user may not run in the new project.
+  selectedProject.subscribe(() => setTimeout(reloadQueries));
   restart();
 }
 
@@ -55,6 +52,12 @@ export async function loadCaller(): Promise<boolean> {
   if (!permits(loaded, "project.read", selectedProject.get())) selectedProject.set(null);
   caller.set(replaceEqualDeep(caller.get(), loaded));
   return true;
+}
+
+async function reloadQueries(): Promise<void> {
+  queryClient.removeQueries({ predicate: (query) => query.getObserversCount() === 0 });
+  await queryClient.cancelQueries();
+  await queryClient.invalidateQueries();
 }
 
 async function stayConnected(signal: AbortSignal, onMessage: (data: string) => void): Promise<void> {

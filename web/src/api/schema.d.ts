@@ -1549,6 +1549,53 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/v1/apps/{app}/firewall": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List firewall rules
+         * @description Return the application's rules, and whether each is in force.
+         */
+        get: operations["listFirewallRules"];
+        put?: never;
+        /**
+         * Add a firewall rule
+         * @description Store a rule, wait up to 15 seconds for the providers to confirm it, and return its status.
+         *
+         *     A rule is refused if a provider on which the application runs cannot enforce it. An `allow-app` rule also needs
+         *     the permission `firewall.write` on its source. Its `port` may be omitted if the component has only one.
+         */
+        post: operations["addFirewallRule"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/apps/{app}/firewall/{rule_id}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        post?: never;
+        /**
+         * Remove a firewall rule
+         * @description Delete a rule, and wait up to 15 seconds for the providers to lift it.
+         */
+        delete: operations["removeFirewallRule"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/v1/catalog": {
         parameters: {
             query?: never;
@@ -4447,6 +4494,7 @@ export interface components {
              *       "gateway": false,
              *       "native_services": false,
              *       "tunnels": false,
+             *       "firewall": [],
              *       "self_healing": false,
              *       "builds": false,
              *       "lowest_port": 1,
@@ -5568,7 +5616,7 @@ export interface components {
              */
             groups: string[];
             /** Actions */
-            actions: ("account.manage" | "account.read" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.exec" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "docs.read" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.impersonate" | "node.manage_secrets" | "node.read" | "node.read_files" | "node.read_logs" | "payload.decode" | "payload.encode" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
+            actions: ("account.manage" | "account.read" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.exec" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.impersonate" | "node.manage_secrets" | "node.read" | "node.read_files" | "node.read_logs" | "payload.decode" | "payload.encode" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
             /**
              * Projects
              * @example {
@@ -5578,7 +5626,7 @@ export interface components {
              *     }
              */
             projects: {
-                [key: string]: ("account.manage" | "account.read" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.exec" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "docs.read" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.impersonate" | "node.manage_secrets" | "node.read" | "node.read_files" | "node.read_logs" | "payload.decode" | "payload.encode" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
+                [key: string]: ("account.manage" | "account.read" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.exec" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.impersonate" | "node.manage_secrets" | "node.read" | "node.read_files" | "node.read_logs" | "payload.decode" | "payload.encode" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
             };
             /** Expires At */
             expires_at: string | null;
@@ -9586,6 +9634,121 @@ export interface components {
             unlisted: number;
         };
         /**
+         * FirewallRuleList
+         * @description The rules of an application, ordered by ID.
+         */
+        FirewallRuleList: {
+            /** Rules */
+            rules: components["schemas"]["FirewallRuleStatus"][];
+        };
+        /**
+         * FirewallRuleRemoval
+         * @description A removed rule. It may remain in force on `pending_providers` until they respond.
+         */
+        FirewallRuleRemoval: {
+            /**
+             * Id
+             * @example deny-egress
+             */
+            id: string;
+            /** Pending Providers */
+            pending_providers: string[];
+        };
+        /**
+         * FirewallRuleSpec
+         * @description What a rule does.
+         *
+         *     - `allow-app` lets the application `source_app` reach `port` of `component`.
+         *     - `restrict-sources` admits only clients in `sources` to published ports and domains: to those of `port` of
+         *       `component`, of all its ports, or of the whole application. The most specific rule for a port applies.
+         *     - `deny-egress` lets the application's instances connect only to its own components, and to the ports that other
+         *       applications have opened to it.
+         *
+         *     `port` is the component's own port, not a host port, and stands for both TCP and UDP.
+         */
+        FirewallRuleSpec: {
+            /**
+             * Kind
+             * @enum {string}
+             */
+            kind: "allow-app" | "restrict-sources" | "deny-egress";
+            /** Component */
+            component?: string | null;
+            /** Port */
+            port?: number | null;
+            /** Source App */
+            source_app?: string | null;
+            /**
+             * Sources
+             * @default []
+             */
+            sources?: string[];
+        };
+        /**
+         * FirewallRuleStatus
+         * @description A rule, and whether it is in force.
+         *
+         *     - `enforced`: every provider concerned has confirmed it.
+         *     - `pending`: a provider has not confirmed it yet, or is unreachable.
+         *     - `failed`: a provider cannot apply it.
+         *     - `inactive`: there is nothing to apply it to, for example because the application is stopped.
+         */
+        FirewallRuleStatus: {
+            /**
+             * Kind
+             * @enum {string}
+             */
+            kind: "allow-app" | "restrict-sources" | "deny-egress";
+            /** Component */
+            component: string | null;
+            /** Port */
+            port: number | null;
+            /** Source App */
+            source_app: string | null;
+            /**
+             * Sources
+             * @default []
+             */
+            sources: string[];
+            /**
+             * Id
+             * @example restrict-sources.web.8080
+             */
+            id: string;
+            /**
+             * App
+             * @example shop
+             */
+            app: string;
+            /** Access Port */
+            access_port: number | null;
+            /**
+             * Created At
+             * Format: date-time
+             * @example 2026-12-24T18:00:00Z
+             */
+            created_at: string;
+            /** Created By */
+            created_by: string;
+            /**
+             * State
+             * @enum {string}
+             */
+            state: "enforced" | "pending" | "failed" | "inactive";
+            /**
+             * Message
+             * @description Why the rule is not enforced.
+             * @default
+             */
+            message: string;
+            /**
+             * Address
+             * @description For `allow-app`, the `HOST:PORT` to which the source connects.
+             * @example gateway.iarnet.internal:61432
+             */
+            address: string | null;
+        };
+        /**
          * ForwardedPort
          * @description A TCP port of a guest that is published on the host.
          *
@@ -12099,6 +12262,8 @@ export interface components {
          *         gateway: A gateway serves its instances. Requires `app_networks` and `publish_ports`.
          *         native_services: It implements `NativeServices`: the platform's own services carry its traffic.
          *         tunnels: Its gateway exchanges traffic with those of other providers, so an application can span them.
+         *         firewall: The kinds of firewall rule that it enforces. Without `native_services`, `allow-app` means that it
+         *             implements `NetworkLookup`, and `deny-egress` that it implements `EgressControl`.
          *         self_healing: The platform probes and restarts instances by itself; see `Instance.is_restarting`.
          *         builds: It belongs to a peer that builds images for other members; see `PeerBuilds`.
          *         host_port_range: The first and last host port that may be published, if a peer's owner sets them.
@@ -12201,6 +12366,11 @@ export interface components {
              * @default false
              */
             tunnels: boolean;
+            /**
+             * Firewall
+             * @default []
+             */
+            firewall: ("allow-app" | "restrict-sources" | "deny-egress")[];
             /**
              * Self Healing
              * @default false
@@ -12455,6 +12625,7 @@ export interface components {
              *       "gateway": false,
              *       "native_services": false,
              *       "tunnels": false,
+             *       "firewall": [],
              *       "self_healing": false,
              *       "builds": false,
              *       "lowest_port": 1,
@@ -13694,7 +13865,7 @@ export interface components {
             /** Roles */
             roles: components["schemas"]["RoleView"][];
             /** Member Actions */
-            member_actions: ("account.manage" | "account.read" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.exec" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "docs.read" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.impersonate" | "node.manage_secrets" | "node.read" | "node.read_files" | "node.read_logs" | "payload.decode" | "payload.encode" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
+            member_actions: ("account.manage" | "account.read" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.exec" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.impersonate" | "node.manage_secrets" | "node.read" | "node.read_files" | "node.read_logs" | "payload.decode" | "payload.encode" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
             /** Permissions */
             permissions: components["schemas"]["PermissionView"][];
         };
@@ -13709,9 +13880,9 @@ export interface components {
              */
             name: "viewer" | "deployer" | "operator" | "administrator";
             /** Project Actions */
-            project_actions: ("account.manage" | "account.read" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.exec" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "docs.read" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.impersonate" | "node.manage_secrets" | "node.read" | "node.read_files" | "node.read_logs" | "payload.decode" | "payload.encode" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
+            project_actions: ("account.manage" | "account.read" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.exec" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.impersonate" | "node.manage_secrets" | "node.read" | "node.read_files" | "node.read_logs" | "payload.decode" | "payload.encode" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
             /** All Projects Actions */
-            all_projects_actions: ("account.manage" | "account.read" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.exec" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "docs.read" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.impersonate" | "node.manage_secrets" | "node.read" | "node.read_files" | "node.read_logs" | "payload.decode" | "payload.encode" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
+            all_projects_actions: ("account.manage" | "account.read" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.exec" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.impersonate" | "node.manage_secrets" | "node.read" | "node.read_files" | "node.read_logs" | "payload.decode" | "payload.encode" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
         };
         /**
          * RollbackBody
@@ -15298,7 +15469,7 @@ export interface components {
              * Actions
              * @default []
              */
-            actions: ("account.manage" | "account.read" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.exec" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "docs.read" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.impersonate" | "node.manage_secrets" | "node.read" | "node.read_files" | "node.read_logs" | "payload.decode" | "payload.encode" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
+            actions: ("account.manage" | "account.read" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.exec" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.impersonate" | "node.manage_secrets" | "node.read" | "node.read_files" | "node.read_logs" | "payload.decode" | "payload.encode" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
         };
         /**
          * Topology
@@ -16139,7 +16310,7 @@ export interface components {
              * Actions
              * @default []
              */
-            actions?: ("account.manage" | "account.read" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.exec" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "docs.read" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.impersonate" | "node.manage_secrets" | "node.read" | "node.read_files" | "node.read_logs" | "payload.decode" | "payload.encode" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
+            actions?: ("account.manage" | "account.read" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.exec" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.impersonate" | "node.manage_secrets" | "node.read" | "node.read_files" | "node.read_logs" | "payload.decode" | "payload.encode" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
         };
         /**
          * PlacementConstraints
@@ -19716,6 +19887,104 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content?: never;
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    listFirewallRules: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                app: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["FirewallRuleList"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    addFirewallRule: {
+        parameters: {
+            query?: {
+                /** @description Replace the rule with the same subject, without a gap. */
+                replace?: boolean;
+            };
+            header?: never;
+            path: {
+                app: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["FirewallRuleSpec"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            201: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["FirewallRuleStatus"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    removeFirewallRule: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                app: string;
+                rule_id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["FirewallRuleRemoval"];
+                };
             };
             default: {
                 headers: {

@@ -1,7 +1,9 @@
 import { Check, Copy, SquareTerminal } from "lucide-react";
 import { useEffect, useState } from "react";
+import { selectedProject } from "@/api/caller";
 import { type CliArgument, formatCliCommand } from "@/lib/cli";
 import { cn } from "@/lib/cn";
+import { useStore } from "@/lib/store";
 import { Button, IconButton } from "./Button";
 import { MenuItem } from "./DropdownMenu";
 import { useT } from "./locales";
@@ -38,7 +40,7 @@ interface CopyCliCommandProps {
 export function CopyCliCommand({ args = [], commands = [args], compact, className }: CopyCliCommandProps) {
   const t = useT();
   const { copied, copy } = useClipboard();
-  const command = commands.map(formatCliCommand).join("\n");
+  const command = commands.map(useCliFormatter()).join("\n");
   return (
     <Tooltip content={<code className="line-clamp-6 whitespace-pre-wrap">{command}</code>}>
       <Button
@@ -60,7 +62,7 @@ export function CopyCliCommand({ args = [], commands = [args], compact, classNam
 export function CopyCliMenuItem({ args, label }: { args: readonly CliArgument[]; label?: string }) {
   const t = useT();
   const { copy } = useClipboard();
-  const command = formatCliCommand(args);
+  const command = useCliFormatter()(args);
   return (
     <MenuItem
       data-command={command}
@@ -100,6 +102,16 @@ export function useClipboard() {
     return done;
   }
   return { copied, copy };
+}
+
+/** Return a function that formats a command for the selected project, unless the command names its own. */
+function useCliFormatter(): (args: readonly CliArgument[]) => string {
+  const project = useStore(selectedProject);
+  return (args) => {
+    const own = args.includes("--") ? args.slice(0, args.indexOf("--")) : args;
+    const isScoped = own.includes("--project") || own.includes("--all-projects");
+    return formatCliCommand(project && !isScoped ? ["--project", project, ...args] : args);
+  };
 }
 
 async function writeClipboard(text: string): Promise<boolean> {

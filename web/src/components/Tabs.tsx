@@ -1,6 +1,7 @@
 import { Tabs as Primitive, ToggleGroup } from "radix-ui";
 import type { ComponentProps, ReactNode } from "react";
 import { NavLink, type NavLinkProps } from "react-router";
+import { useCanOpen } from "@/access";
 import { cn } from "@/lib/cn";
 
 const LIST = "flex shrink-0 overflow-x-auto shadow-[inset_0_-1px_var(--color-line)] [scrollbar-width:none]";
@@ -30,9 +31,9 @@ export function NavTabs({ label, className, ...props }: ComponentProps<"nav"> & 
   return <nav aria-label={label} className={cn(LIST, "max-md:scroll-shades", className)} {...props} />;
 }
 
-/** Show a tab that is a link to a route. */
-export function NavTab(props: Omit<NavLinkProps, "className">) {
-  return <NavLink className={TAB} {...props} />;
+/** Show a tab that is a link to a route, if the user may open that page. */
+export function NavTab(props: Omit<NavLinkProps, "className"> & { to: string }) {
+  return useCanOpen()(props.to) ? <NavLink className={TAB} {...props} /> : null;
 }
 
 interface SegmentedControlProps<T extends string> {

@@ -10,6 +10,7 @@ export * from "./Form";
 export * from "./Meter";
 export * from "./Page";
 export * from "./Problem";
+export * from "./Project";
 export * from "./RelativeTime";
 export * from "./SidePanel";
 export * from "./States";

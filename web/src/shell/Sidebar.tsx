@@ -11,6 +11,7 @@ import { Logo } from "./Logo";
 import { useT } from "./locales";
 import { NAVIGATION } from "./navigation";
 import { Preferences } from "./Preferences";
+import { ProjectSwitcher } from "./ProjectSwitcher";
 import { signOut } from "./session";
 
 const CONNECTION_TONES = { connecting: "neutral", connected: "success", disconnected: "danger" } as const;
@@ -26,6 +27,7 @@ export function Sidebar({ onSearch, onNavigate }: { onSearch: () => void; onNavi
       <Link to="/" onClick={onNavigate} className="mt-1 flex h-8 w-fit shrink-0 items-center rounded-md px-1.5">
         <Logo />
       </Link>
+      <ProjectSwitcher />
       <button
         type="button"
         onClick={onSearch}

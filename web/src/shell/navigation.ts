@@ -1,7 +1,10 @@
 import {
   Activity,
   Boxes,
+  Coins,
   Cpu,
+  FileClock,
+  FolderClosed,
   FolderGit2,
   Gpu,
   LayoutDashboard,
@@ -9,6 +12,7 @@ import {
   Network,
   ScrollText,
   Server,
+  ShieldCheck,
   Split,
 } from "lucide-react";
 
@@ -25,4 +29,8 @@ export const NAVIGATION = [
   { name: "status", to: "/status", icon: Activity },
   { name: "host", to: "/host", icon: Cpu },
   { name: "nodeLog", to: "/node-log", icon: ScrollText },
+  { name: "projects", to: "/projects", icon: FolderClosed },
+  { name: "costs", to: "/costs", icon: Coins },
+  { name: "access", to: "/access", icon: ShieldCheck },
+  { name: "audit", to: "/audit", icon: FileClock },
 ] as const;

@@ -14,6 +14,8 @@ export const en = {
   connectionHint: "Check that the node is running. The console reconnects automatically.",
   interrupted: "The connection failed before the node confirmed this change.",
   interruptedHint: "Check whether the change took effect. If it did not, try again.",
+  project: "Project",
+  projectNamed: "Project {{name}}",
   temporal: "Open in Temporal",
   status: {
     idle: "Idle",

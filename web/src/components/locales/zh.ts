@@ -17,6 +17,8 @@ export const zh: Translation<typeof en> = {
   connectionHint: "请检查节点是否在运行。控制台会自动重连。",
   interrupted: "节点确认此更改之前，连接已中断。",
   interruptedHint: "请检查更改是否已生效；如未生效，请重试。",
+  project: "项目",
+  projectNamed: "项目 {{name}}",
   temporal: "在 Temporal 中打开",
   status: {
     idle: "未部署",

@@ -1,6 +1,6 @@
 import { useState } from "react";
 import { api, type Schemas, unwrap } from "@/api/client";
-import { ConfirmDialog, Field, Input, toast } from "@/components";
+import { ConfirmDialog, Field, Input, ProjectField, toast } from "@/components";
 import { buildDemandOptions, formatSeconds, option, repeat } from "@/features/tasks/commands";
 import { CapacityFields, ConstraintFields } from "@/features/tasks/DemandFields";
 import { type FormState, NumberField, TextField } from "@/features/tasks/FormFields";
@@ -73,6 +73,7 @@ export function RequestDialog({ onRequested, onClose }: { onRequested: (id: stri
           />
         </Field>
       </div>
+      <ProjectField action="task.run" />
       <CapacityFields state={state} />
       <div className="grid gap-4 sm:grid-cols-3">
         <NumberField

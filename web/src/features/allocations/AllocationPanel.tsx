@@ -1,6 +1,7 @@
 import { useQuery } from "@tanstack/react-query";
 import { CircleStop, TimerReset } from "lucide-react";
 import { Link } from "react-router";
+import { Can } from "@/access";
 import {
   Alert,
   Button,
@@ -34,16 +35,20 @@ export function AllocationPanel({ id, onAction, onClose }: AllocationPanelProps)
   const actions = allocation && (
     <>
       {allocation.status === "active" && (
-        <Button onClick={() => onAction({ action: "renew", allocation })}>
-          <TimerReset />
-          {t("renew.label")}
-        </Button>
+        <Can action="task.manage" project={allocation.project}>
+          <Button onClick={() => onAction({ action: "renew", allocation })}>
+            <TimerReset />
+            {t("renew.label")}
+          </Button>
+        </Can>
       )}
       {!allocation.ended_at && (
-        <Button onClick={() => onAction({ action: "release", allocation })}>
-          <CircleStop />
-          {t("release.label")}
-        </Button>
+        <Can action="task.manage" project={allocation.project}>
+          <Button onClick={() => onAction({ action: "release", allocation })}>
+            <CircleStop />
+            {t("release.label")}
+          </Button>
+        </Can>
       )}
       {(allocation.status === "pending" || allocation.provider_id) && (
         <WhyButton id={id} isWaiting={allocation.status === "pending"} />

@@ -1,6 +1,7 @@
 import { keepPreviousData, useQuery } from "@tanstack/react-query";
 import { CalendarClock, CircleStop, Plus, TimerReset } from "lucide-react";
 import { useState } from "react";
+import { Can, useCan } from "@/access";
 import {
   Button,
   Card,
@@ -11,6 +12,7 @@ import {
   IconButton,
   InlineCode,
   Page,
+  ProjectBadge,
   QueryState,
   RelativeTime,
   Table,
@@ -28,6 +30,7 @@ import { type Allocation, allocationsQuery } from "./queries";
 
 /** Show the allocations. `?allocation=ID` opens one's details, and `?dialog=create` the dialog that requests one. */
 export default function AllocationsPage() {
+  const can = useCan();
   const t = useT();
   const [ended, setEnded] = useQueryParam("ended", "false");
   const [before, setBefore] = useQueryParam("before");
@@ -38,10 +41,12 @@ export default function AllocationsPage() {
   const query = useQuery({ ...allocationsQuery(includesEnded, before), placeholderData: keepPreviousData });
   const next = query.data?.next;
   const requestButton = (variant?: "primary") => (
-    <Button variant={variant} onClick={() => setDialog("create")}>
-      <Plus />
-      {t("request.title")}
-    </Button>
+    <Can action="task.run">
+      <Button variant={variant} onClick={() => setDialog("create")}>
+        <Plus />
+        {t("request.title")}
+      </Button>
+    </Can>
   );
   const actions = (
     <>
@@ -80,7 +85,7 @@ export default function AllocationsPage() {
           </div>
         )}
       </Card>
-      {dialog === "create" ? (
+      {dialog === "create" && can("task.run") ? (
         <RequestDialog onRequested={setOpenId} onClose={() => setDialog("")} />
       ) : (
         openId && <AllocationPanel id={openId} onAction={setPending} onClose={() => setOpenId("")} />
@@ -131,6 +136,7 @@ function AllocationRow({ allocation, onOpen, onAction }: RowActions & { allocati
         <button type="button" className="text-left font-medium hover:underline" onClick={() => onOpen(id)}>
           {name}
         </button>
+        <ProjectBadge project={allocation.project} className="ml-2 align-middle" />
         {task_type && <p className="text-xs text-muted">{task_type}</p>}
       </Td>
       <Td>
@@ -158,22 +164,26 @@ function AllocationRow({ allocation, onOpen, onAction }: RowActions & { allocati
       </Td>
       <Td data-actions className="whitespace-nowrap text-right">
         {status === "active" && (
-          <IconButton
-            size="sm"
-            label={t("renew.named", { name })}
-            onClick={() => onAction({ action: "renew", allocation })}
-          >
-            <TimerReset />
-          </IconButton>
+          <Can action="task.manage" project={allocation.project}>
+            <IconButton
+              size="sm"
+              label={t("renew.named", { name })}
+              onClick={() => onAction({ action: "renew", allocation })}
+            >
+              <TimerReset />
+            </IconButton>
+          </Can>
         )}
         {!ended_at && (
-          <IconButton
-            size="sm"
-            label={t("release.named", { name })}
-            onClick={() => onAction({ action: "release", allocation })}
-          >
-            <CircleStop />
-          </IconButton>
+          <Can action="task.manage" project={allocation.project}>
+            <IconButton
+              size="sm"
+              label={t("release.named", { name })}
+              onClick={() => onAction({ action: "release", allocation })}
+            >
+              <CircleStop />
+            </IconButton>
+          </Can>
         )}
       </Td>
     </tr>

@@ -1,10 +1,20 @@
 import { Ellipsis, GitBranch, Globe, Layers, Pencil, Play, Rocket, RotateCw, Square, Trash2 } from "lucide-react";
 import { useState } from "react";
-import { Button, DropdownMenu, ExternalLink, MenuItem, MenuSeparator, PageHeader, StatusBadge } from "@/components";
+import { Can } from "@/access";
+import {
+  Button,
+  DropdownMenu,
+  ExternalLink,
+  MenuItem,
+  MenuSeparator,
+  PageHeader,
+  ProjectBadge,
+  StatusBadge,
+} from "@/components";
 import { formatCommit } from "@/lib/format";
 import { ActionDialog } from "./ActionDialog";
 import { DetailsDialog } from "./DetailsDialog";
-import { type Action, isActive, isChanging } from "./lifecycle";
+import { type Action, isActive, isChanging, PERMISSIONS } from "./lifecycle";
 import { useT } from "./locales";
 import type { App } from "./queries";
 import { ScaleDialog } from "./ScaleDialog";
@@ -16,7 +26,12 @@ export function AppHeader({ app }: { app: App }) {
   return (
     <PageHeader
       title={app.title || app.name}
-      badge={<StatusBadge status={app.status} />}
+      badge={
+        <>
+          <StatusBadge status={app.status} />
+          <ProjectBadge project={app.project} />
+        </>
+      }
       description={<Summary app={app} />}
       actions={<Actions app={app} />}
     />
@@ -53,37 +68,45 @@ function Actions({ app }: { app: App }) {
   const active = isActive(app);
   const scalable = app.components.filter(({ kind }) => kind !== "job");
   const button = (action: Action, Icon: typeof Play) => (
-    <Button variant={action === "deploy" ? "primary" : "secondary"} disabled={busy} onClick={() => setDialog(action)}>
-      <Icon />
-      {t(`action.${action}.label`)}
-    </Button>
+    <Can action={PERMISSIONS[action]}>
+      <Button variant={action === "deploy" ? "primary" : "secondary"} disabled={busy} onClick={() => setDialog(action)}>
+        <Icon />
+        {t(`action.${action}.label`)}
+      </Button>
+    </Can>
   );
   return (
     <>
       {active && button("restart", RotateCw)}
       {active ? button("stop", Square) : app.revision > 0 && button("start", Play)}
       {button("deploy", Rocket)}
-      <DropdownMenu
-        trigger={
-          <Button aria-label={t("moreActions")} className="w-8 px-0">
-            <Ellipsis />
-          </Button>
-        }
-      >
-        <MenuItem disabled={busy || !active || scalable.length === 0} onSelect={() => setDialog("scale")}>
-          <Layers />
-          {t("scale.label")}
-        </MenuItem>
-        <MenuItem onSelect={() => setDialog("edit")}>
-          <Pencil />
-          {t("edit.label")}
-        </MenuItem>
-        <MenuSeparator />
-        <MenuItem destructive disabled={busy} onSelect={() => setDialog("delete")}>
-          <Trash2 />
-          {t("action.delete.label")}
-        </MenuItem>
-      </DropdownMenu>
+      <Can action="app.configure">
+        <DropdownMenu
+          trigger={
+            <Button aria-label={t("moreActions")} className="w-8 px-0">
+              <Ellipsis />
+            </Button>
+          }
+        >
+          <Can action="app.operate">
+            <MenuItem disabled={busy || !active || scalable.length === 0} onSelect={() => setDialog("scale")}>
+              <Layers />
+              {t("scale.label")}
+            </MenuItem>
+          </Can>
+          <MenuItem onSelect={() => setDialog("edit")}>
+            <Pencil />
+            {t("edit.label")}
+          </MenuItem>
+          <Can action="app.delete">
+            <MenuSeparator />
+            <MenuItem destructive disabled={busy} onSelect={() => setDialog("delete")}>
+              <Trash2 />
+              {t("action.delete.label")}
+            </MenuItem>
+          </Can>
+        </DropdownMenu>
+      </Can>
       {dialog === "scale" && <ScaleDialog app={app.name} components={scalable} onClose={close} />}
       {dialog === "edit" && <DetailsDialog app={app} onClose={close} />}
       {dialog && dialog !== "scale" && dialog !== "edit" && (

@@ -2,13 +2,16 @@ import { useQuery } from "@tanstack/react-query";
 import { ChevronLeft } from "lucide-react";
 import { useEffect, useRef } from "react";
 import { Link, Outlet, useLocation, useMatch, useParams } from "react-router";
+import { ProjectScope, useCan } from "@/access";
+import { findPageAction } from "@/access/pages";
 import { toProblem } from "@/api/errors";
 import { PROGRESS_FALLBACK_MS } from "@/api/queries";
 import { ErrorState, LoadingState, NavTab, NavTabs, Page, PageHeader } from "@/components";
+import { ForbiddenPage } from "@/shell/ErrorPages";
 import { AppHeader } from "./AppHeader";
 import { DeploymentBanner } from "./DeploymentBanner";
 import { useT } from "./locales";
-import { appQuery } from "./queries";
+import { type App, appQuery } from "./queries";
 
 const TABS = [
   "deployments",
@@ -17,6 +20,7 @@ const TABS = [
   "events",
   "variables",
   "domains",
+  "firewall",
   "volumes",
   "revisions",
   "orchestration",
@@ -43,12 +47,12 @@ export default function AppLayout() {
         {t("applications")}
       </Link>
       {app ? (
-        <>
+        <ProjectScope project={app.project}>
           <AppHeader app={app} />
           <TabBar name={name} />
           <DeploymentBanner app={app} />
-          <Outlet context={app} />
-        </>
+          <TabGuard app={app} />
+        </ProjectScope>
       ) : (
         <>
           <PageHeader title={name} />
@@ -63,6 +67,12 @@ export default function AppLayout() {
       )}
     </Page>
   );
+}
+
+function TabGuard({ app }: { app: App }) {
+  const can = useCan();
+  const action = findPageAction(useLocation().pathname);
+  return !action || can(action) ? <Outlet context={app} /> : <ForbiddenPage action={action} />;
 }
 
 function TabBar({ name }: { name: string }) {

@@ -1,6 +1,7 @@
 import { Layers, RotateCw, ScrollText } from "lucide-react";
 import { useState } from "react";
 import { Link } from "react-router";
+import { Can } from "@/access";
 import type { Schemas } from "@/api/client";
 import { Button, Card, CardHeader, ExternalLink, IconButton, StatusBadge, Table, Td, Th } from "@/components";
 import { KindIcon } from "@/components/graph";
@@ -114,22 +115,24 @@ function ComponentRow({
               <ScrollText />
             </Link>
           </IconButton>
-          <IconButton
-            size="sm"
-            label={t("overview.scaleOf", { name })}
-            disabled={locked}
-            onClick={() => onAction("scale")}
-          >
-            <Layers />
-          </IconButton>
-          <IconButton
-            size="sm"
-            label={t("overview.restartOf", { name })}
-            disabled={locked || instances.length === 0}
-            onClick={() => onAction("restart")}
-          >
-            <RotateCw />
-          </IconButton>
+          <Can action="app.operate">
+            <IconButton
+              size="sm"
+              label={t("overview.scaleOf", { name })}
+              disabled={locked}
+              onClick={() => onAction("scale")}
+            >
+              <Layers />
+            </IconButton>
+            <IconButton
+              size="sm"
+              label={t("overview.restartOf", { name })}
+              disabled={locked || instances.length === 0}
+              onClick={() => onAction("restart")}
+            >
+              <RotateCw />
+            </IconButton>
+          </Can>
         </div>
       </Td>
     </tr>

@@ -1,6 +1,7 @@
 import { useQuery } from "@tanstack/react-query";
 import { Globe, Plus, Trash2 } from "lucide-react";
 import { useState } from "react";
+import { Can } from "@/access";
 import { api, type Schemas, unwrap } from "@/api/client";
 import {
   Badge,
@@ -46,10 +47,12 @@ export default function DomainsTab() {
         title={t("domains.title")}
         description={t("domains.description")}
         actions={
-          <Button disabled={app.components.length === 0} onClick={() => setAdding(true)}>
-            <Plus />
-            {t("domains.add")}
-          </Button>
+          <Can action="traffic.write">
+            <Button disabled={app.components.length === 0} onClick={() => setAdding(true)}>
+              <Plus />
+              {t("domains.add")}
+            </Button>
+          </Can>
         }
       />
       <QueryState query={query}>
@@ -121,9 +124,11 @@ function DomainRow({ domain, onRemove }: { domain: Schemas["DomainView"]; onRemo
         )}
       </Td>
       <Td data-actions className="text-right">
-        <IconButton size="sm" label={t("domains.removeOf", { name: domain.host })} onClick={onRemove}>
-          <Trash2 />
-        </IconButton>
+        <Can action="traffic.write">
+          <IconButton size="sm" label={t("domains.removeOf", { name: domain.host })} onClick={onRemove}>
+            <Trash2 />
+          </IconButton>
+        </Can>
       </Td>
     </tr>
   );

@@ -1,6 +1,7 @@
 import { Workflow } from "lucide-react";
 import { Fragment } from "react";
 import { Link } from "react-router";
+import { useCanOpen } from "@/access";
 import {
   Alert,
   Card,
@@ -85,12 +86,16 @@ function BreakableUrl({ url }: { url: string }) {
 }
 
 function Details({ app }: { app: App }) {
+  const canOpen = useCanOpen();
   const t = useT();
-  const link = (tab: string, text: string) => (
-    <Link to={`/apps/${app.name}/${tab}`} className="link font-mono text-xs">
-      {text}
-    </Link>
-  );
+  const link = (tab: string, text: string) =>
+    !canOpen(`/apps/${app.name}/${tab}`) ? (
+      <code className="text-xs">{text}</code>
+    ) : (
+      <Link to={`/apps/${app.name}/${tab}`} className="link font-mono text-xs">
+        {text}
+      </Link>
+    );
   const items = [
     { label: t("overview.type"), value: t(`type.${app.type ?? "unknown"}`) },
     { label: t("overview.repository"), value: <BreakableUrl url={app.git.url} /> },

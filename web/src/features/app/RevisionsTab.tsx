@@ -2,6 +2,7 @@ import { useQuery } from "@tanstack/react-query";
 import { FileDiff, GitCommitHorizontal, Undo2 } from "lucide-react";
 import { useState } from "react";
 import { Link } from "react-router";
+import { Can } from "@/access";
 import { api, type Schemas, unwrap, withQuery } from "@/api/client";
 import {
   Badge,
@@ -123,18 +124,22 @@ function Comparison({ app, revisions, selected }: { app: App; revisions: readonl
         </Select>
       )}
       {base && base.commit !== selected.commit && (
-        <Button asChild>
-          <Link to={withQuery(`/apps/${app.name}/code`, { from: base.commit, to: selected.commit })}>
-            <FileDiff />
-            {t("revisions.codeDiff")}
-          </Link>
-        </Button>
+        <Can action="code.read">
+          <Button asChild>
+            <Link to={withQuery(`/apps/${app.name}/code`, { from: base.commit, to: selected.commit })}>
+              <FileDiff />
+              {t("revisions.codeDiff")}
+            </Link>
+          </Button>
+        </Can>
       )}
       {offered && (
-        <Button disabled={isChanging(app)} onClick={() => setTarget(offered)}>
-          <Undo2 />
-          {t("revisions.rollback", { number: offered.number })}
-        </Button>
+        <Can action="app.deploy">
+          <Button disabled={isChanging(app)} onClick={() => setTarget(offered)}>
+            <Undo2 />
+            {t("revisions.rollback", { number: offered.number })}
+          </Button>
+        </Can>
       )}
     </>
   );

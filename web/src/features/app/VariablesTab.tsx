@@ -1,6 +1,7 @@
 import { useQuery } from "@tanstack/react-query";
 import { Braces, Lock, Pencil, Plus, Trash2 } from "lucide-react";
 import { useState } from "react";
+import { Can } from "@/access";
 import { api, type Schemas, unwrap } from "@/api/client";
 import { Badge, Button, Card, CardHeader, EmptyState, IconButton, QueryState, Table, Td, Th } from "@/components";
 import { isChanging } from "./lifecycle";
@@ -29,10 +30,12 @@ export default function VariablesTab() {
         title={t("variables.title")}
         description={t("variables.description")}
         actions={
-          <Button disabled={busy} onClick={() => setEditing({})}>
-            <Plus />
-            {t("variables.add")}
-          </Button>
+          <Can action="app.deploy">
+            <Button disabled={busy} onClick={() => setEditing({})}>
+              <Plus />
+              {t("variables.add")}
+            </Button>
+          </Can>
         }
       />
       <QueryState query={query}>
@@ -64,22 +67,24 @@ export default function VariablesTab() {
                       <Badge tone={STATE_TONES[variable.state]}>{t(`variables.state.${variable.state}`)}</Badge>
                     </Td>
                     <Td data-actions className="whitespace-nowrap text-right">
-                      <IconButton
-                        size="sm"
-                        label={t("variables.editOf", { name: variable.name })}
-                        disabled={busy}
-                        onClick={() => setEditing({ variable })}
-                      >
-                        <Pencil />
-                      </IconButton>
-                      <IconButton
-                        size="sm"
-                        label={t("variables.removeOf", { name: variable.name })}
-                        disabled={busy || variable.state === "removing"}
-                        onClick={() => setRemoving(variable)}
-                      >
-                        <Trash2 />
-                      </IconButton>
+                      <Can action="app.deploy">
+                        <IconButton
+                          size="sm"
+                          label={t("variables.editOf", { name: variable.name })}
+                          disabled={busy}
+                          onClick={() => setEditing({ variable })}
+                        >
+                          <Pencil />
+                        </IconButton>
+                        <IconButton
+                          size="sm"
+                          label={t("variables.removeOf", { name: variable.name })}
+                          disabled={busy || variable.state === "removing"}
+                          onClick={() => setRemoving(variable)}
+                        >
+                          <Trash2 />
+                        </IconButton>
+                      </Can>
                     </Td>
                   </tr>
                 ))}

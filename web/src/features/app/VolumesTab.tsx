@@ -1,6 +1,7 @@
 import { useQuery } from "@tanstack/react-query";
 import { HardDrive, Trash2 } from "lucide-react";
 import { useState } from "react";
+import { Can } from "@/access";
 import { api, type Schemas, unwrap } from "@/api/client";
 import {
   Alert,
@@ -62,13 +63,15 @@ export default function VolumesTab() {
                       <Badge tone={STATE_TONES[volume.state]}>{t(`volumes.state.${volume.state}`)}</Badge>
                     </Td>
                     <Td data-actions className="text-right">
-                      <IconButton
-                        size="sm"
-                        label={t("volumes.deleteOf", { name: volume.name })}
-                        onClick={() => setDeleting(volume)}
-                      >
-                        <Trash2 />
-                      </IconButton>
+                      <Can action="volume.delete">
+                        <IconButton
+                          size="sm"
+                          label={t("volumes.deleteOf", { name: volume.name })}
+                          onClick={() => setDeleting(volume)}
+                        >
+                          <Trash2 />
+                        </IconButton>
+                      </Can>
                     </Td>
                   </tr>
                 ))}

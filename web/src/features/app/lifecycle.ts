@@ -3,6 +3,15 @@ import type { App } from "./queries";
 
 export type Action = "deploy" | "start" | "stop" | "restart" | "delete";
 
+/** The permission that each action needs. */
+export const PERMISSIONS = {
+  deploy: "app.deploy",
+  start: "app.operate",
+  stop: "app.operate",
+  restart: "app.operate",
+  delete: "app.delete",
+} as const satisfies Record<Action, string>;
+
 /** Options of an action: `component` for restart, `fetch` for deploy, and `deleteData` for delete. */
 export interface ActionOptions {
   component?: string;

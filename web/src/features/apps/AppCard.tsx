@@ -1,9 +1,10 @@
 import { CircleAlert, Clock, GitBranch, Package, Play, Square } from "lucide-react";
 import { memo } from "react";
 import { Link } from "react-router";
-import { Button, Card, Checkbox, ExternalLink, RelativeTime, StatusBadge } from "@/components";
+import { Can } from "@/access";
+import { Button, Card, Checkbox, ExternalLink, ProjectBadge, RelativeTime, StatusBadge } from "@/components";
 import { cn } from "@/lib/cn";
-import { type Action, getFailedDeployment, getRunAction, isActive, isChanging } from "../app/lifecycle";
+import { type Action, getFailedDeployment, getRunAction, isActive, isChanging, PERMISSIONS } from "../app/lifecycle";
 import { useT as useAppT } from "../app/locales";
 import type { App } from "../app/queries";
 import { getDeploymentPath } from "../deployments/follow";
@@ -26,6 +27,7 @@ export const AppCard = memo(function AppCard({
   const failed = getFailedDeployment(app);
   const [address] = Object.values(app.addresses);
   const active = isActive(app);
+  const action = active ? "stop" : getRunAction(app);
   return (
     <Card
       role="group"
@@ -37,12 +39,14 @@ export const AppCard = memo(function AppCard({
     >
       <div className="flex min-h-0 flex-1 flex-col gap-1.5 px-4 pt-3.5 pb-3">
         <div className="flex items-center gap-2.5">
-          <Checkbox
-            className="relative z-1"
-            aria-label={t("select", { name: app.name })}
-            checked={selected}
-            onCheckedChange={(checked) => onSelect(app, checked)}
-          />
+          <Can action="app.operate" project={app.project}>
+            <Checkbox
+              className="relative z-1"
+              aria-label={t("select", { name: app.name })}
+              checked={selected}
+              onCheckedChange={(checked) => onSelect(app, checked)}
+            />
+          </Can>
           <h2 className="min-w-0 flex-1 truncate font-semibold">
             <Link to={`/apps/${app.name}`} className="-outline-offset-2 after:absolute after:inset-0">
               {app.title || app.name}
@@ -69,6 +73,7 @@ export const AppCard = memo(function AppCard({
             ) : (
               t("neverDeployed")
             )}
+            <ProjectBadge project={app.project} className="-my-0.5 ml-auto" />
           </span>
         </div>
       </div>
@@ -89,10 +94,12 @@ export const AppCard = memo(function AppCard({
             <Link to={getDeploymentPath(app.deployment.id)}>{t("progress")}</Link>
           </Button>
         ) : (
-          <Button size="sm" className="ml-auto" onClick={() => onAction(app.name, active ? "stop" : getRunAction(app))}>
-            {active ? <Square /> : <Play />}
-            {active ? appT("action.stop.label") : t("run")}
-          </Button>
+          <Can action={PERMISSIONS[action]} project={app.project}>
+            <Button size="sm" className="ml-auto" onClick={() => onAction(app.name, action)}>
+              {active ? <Square /> : <Play />}
+              {active ? appT("action.stop.label") : t("run")}
+            </Button>
+          </Can>
         )}
       </div>
     </Card>

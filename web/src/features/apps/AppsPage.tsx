@@ -2,6 +2,8 @@ import { keepPreviousData, useMutation, useQuery } from "@tanstack/react-query";
 import { Boxes, Plus, SearchX, SlidersHorizontal } from "lucide-react";
 import { useCallback, useState } from "react";
 import { Link } from "react-router";
+import { Can, useCan } from "@/access";
+import { selectedProject } from "@/api/caller";
 import {
   Button,
   Card,
@@ -15,6 +17,7 @@ import {
   toast,
 } from "@/components";
 import { useDebounced, useQueryParam } from "@/lib/hooks";
+import { useStore } from "@/lib/store";
 import { ActionDialog } from "../app/ActionDialog";
 import type { Action } from "../app/lifecycle";
 import type { App } from "../app/queries";
@@ -51,7 +54,15 @@ export default function AppsPage() {
   const total = query.data?.total ?? 0;
   return (
     <Page>
-      <PageHeader title={t("title")} description={t("description")} actions={<ImportActions />} />
+      <PageHeader
+        title={t("title")}
+        description={t("description")}
+        actions={
+          <Can action="app.create">
+            <ImportActions />
+          </Can>
+        }
+      />
       <StatusTiles counts={query.data?.counts} filter={criteria.filter} onFilter={setStatus} />
       <div className="flex flex-wrap items-center gap-2">
         <SearchInput
@@ -87,12 +98,14 @@ export default function AppsPage() {
             <span role="status" className="text-muted">
               {t("total", { count: total })}
             </span>
-            <Checkbox
-              label={t("selectAll")}
-              checked={selection.size >= total || selectAll.isPending}
-              indeterminate={selection.size > 0 && selection.size < total}
-              onCheckedChange={(checked) => (checked ? selectAll.mutate() : clear())}
-            />
+            <Can action="app.operate">
+              <Checkbox
+                label={t("selectAll")}
+                checked={selection.size >= total || selectAll.isPending}
+                indeterminate={selection.size > 0 && selection.size < total}
+                onCheckedChange={(checked) => (checked ? selectAll.mutate() : clear())}
+              />
+            </Can>
           </div>
         )}
       </div>
@@ -105,7 +118,7 @@ export default function AppsPage() {
           )
         }
       </QueryState>
-      {selection.size > 0 && <SelectionBar count={selection.size} onAction={setBulk} onClear={clear} />}
+      {selection.size > 0 && <SelectionBar apps={[...selection.values()]} onAction={setBulk} onClear={clear} />}
       {single && <ActionDialog {...single} onClose={() => setSingle(undefined)} />}
       {bulk && (
         <BulkDialog
@@ -123,9 +136,10 @@ export default function AppsPage() {
 
 const NOTHING: ReadonlyMap<string, App> = new Map();
 
-/** Hold the selected applications. A new search or filter clears them, so no action reaches a hidden one. */
+/** Hold the selected applications. A new project, search or filter clears them, so no action reaches a hidden one. */
 function useSelection(criteria: Criteria) {
-  const scope = `${criteria.filter} ${criteria.search}`;
+  const can = useCan();
+  const scope = `${useStore(selectedProject)} ${criteria.filter} ${criteria.search}`;
   const [state, setState] = useState({ scope, apps: NOTHING });
   if (state.scope !== scope) setState({ scope, apps: NOTHING });
   const select = useCallback((app: App, selected: boolean) => {
@@ -137,7 +151,10 @@ function useSelection(criteria: Criteria) {
     });
   }, []);
   const selectAll = useMutation({
-    mutationFn: async () => ({ scope, apps: new Map((await fetchApps(criteria)).apps.map((app) => [app.name, app])) }),
+    mutationFn: async () => {
+      const apps = (await fetchApps(criteria)).apps.filter(({ project }) => can("app.operate", project));
+      return { scope, apps: new Map(apps.map((app) => [app.name, app])) };
+    },
     onSuccess: (all) => setState(all),
     onError: toast.error,
   });
@@ -165,8 +182,9 @@ function ImportActions() {
 }
 
 function NoApps({ filtered }: { filtered: boolean }) {
+  const can = useCan();
   const t = useT();
-  const action = (
+  const action = (filtered || can("app.create")) && (
     <Button asChild>
       <Link to={filtered ? "/apps" : "/import"}>{t(filtered ? "clearFilters" : "import")}</Link>
     </Button>

@@ -1,7 +1,7 @@
 import { useState } from "react";
 import { useNavigate } from "react-router";
 import { api, unwrap, withQuery } from "@/api/client";
-import { ConfirmDialog, Field, Input } from "@/components";
+import { ConfirmDialog, Field, Input, ProjectField } from "@/components";
 import { useT } from "./locales";
 
 /** Import the default branch of a public repository, and continue on the import page with its analysis. */
@@ -34,6 +34,7 @@ export function QuickImportDialog({ onClose }: { onClose: () => void }) {
           onChange={(event) => setUrl(event.target.value.trim())}
         />
       </Field>
+      <ProjectField action="app.create" />
     </ConfirmDialog>
   );
 }

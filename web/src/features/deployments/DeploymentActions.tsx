@@ -1,6 +1,7 @@
 import { useMutation, useQuery } from "@tanstack/react-query";
 import { Ban, Ellipsis, History, RotateCw, SlidersHorizontal } from "lucide-react";
 import { useState } from "react";
+import { Can, useCan } from "@/access";
 import { api, unwrap } from "@/api/client";
 import {
   Alert,
@@ -28,7 +29,8 @@ interface DeploymentActionsProps {
 }
 
 /** Show the actions that fit a deployment's status. */
-export function DeploymentActions({ deployment, progress, retryable }: DeploymentActionsProps) {
+export function DeploymentActions({ deployment, progress, retryable: isRetryable }: DeploymentActionsProps) {
+  const can = useCan();
   const t = useT();
   const [dialog, setDialog] = useState<"retry" | "cancel" | "replay">();
   const close = () => setDialog(undefined);
@@ -41,7 +43,8 @@ export function DeploymentActions({ deployment, progress, retryable }: Deploymen
   });
   const cancel = useMutation({ mutationFn: () => api.POST("/api/v1/apps/{app}/cancel", { params }) });
   const running = progress.status === "running";
-  const cancellable = running && progress.step !== "rolling back";
+  const retryable = isRetryable && can("app.deploy");
+  const cancellable = can("app.operate") && running && progress.step !== "rolling back";
   const replayCommand = ["replay", app, "--run-id", deployment.run_id];
   return (
     <div className="flex flex-wrap items-center gap-2">
@@ -63,22 +66,28 @@ export function DeploymentActions({ deployment, progress, retryable }: Deploymen
           {t("actions.cancel")}
         </Button>
       )}
-      <Button onClick={() => setDialog("replay")}>
-        <History />
-        {t("actions.replay")}
-      </Button>
+      <Can action="run.replay">
+        <Button onClick={() => setDialog("replay")}>
+          <History />
+          {t("actions.replay")}
+        </Button>
+      </Can>
       <TemporalLink run={deployment} />
-      <DropdownMenu
-        trigger={
-          <Button aria-label={t("actions.commands")} className="w-8 px-0">
-            <Ellipsis />
-          </Button>
-        }
-      >
-        {retryable && <CopyCliMenuItem label={t("actions.copyRetry")} args={["retry", app]} />}
-        {cancellable && <CopyCliMenuItem label={t("actions.copyCancel")} args={["cancel", app]} />}
-        <CopyCliMenuItem label={t("actions.copyReplay")} args={replayCommand} />
-      </DropdownMenu>
+      {(retryable || cancellable || can("run.replay")) && (
+        <DropdownMenu
+          trigger={
+            <Button aria-label={t("actions.commands")} className="w-8 px-0">
+              <Ellipsis />
+            </Button>
+          }
+        >
+          {retryable && <CopyCliMenuItem label={t("actions.copyRetry")} args={["retry", app]} />}
+          {cancellable && <CopyCliMenuItem label={t("actions.copyCancel")} args={["cancel", app]} />}
+          <Can action="run.replay">
+            <CopyCliMenuItem label={t("actions.copyReplay")} args={replayCommand} />
+          </Can>
+        </DropdownMenu>
+      )}
       {dialog === "retry" && <RetryDialog progress={progress} onClose={close} />}
       {/* It closes when the deployment ends, so that it can't cancel the next one. */}
       <ConfirmDialog

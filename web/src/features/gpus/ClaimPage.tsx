@@ -2,6 +2,7 @@ import { useQuery } from "@tanstack/react-query";
 import { CircleStop, Trash2 } from "lucide-react";
 import { useState } from "react";
 import { useNavigate, useParams } from "react-router";
+import { Can, ProjectScope } from "@/access";
 import type { Schemas } from "@/api/client";
 import { toProblem } from "@/api/errors";
 import { nodeQuery } from "@/api/queries";
@@ -19,6 +20,7 @@ import {
   Page,
   PageHeader,
   Problem,
+  ProjectBadge,
   QueryState,
   RelativeTime,
   TemporalLink,
@@ -50,7 +52,11 @@ export default function ClaimPage() {
       <BackLink to="/gpus/claims" label={t("claims.title")} />
       {claim ? <ClaimHeader claim={claim} onAction={setPending} /> : <PageHeader title={id} />}
       <QueryState query={query} loading={<LoadingState className="p-0" />}>
-        {(loaded) => <ClaimDetails claim={loaded} />}
+        {(loaded) => (
+          <ProjectScope project={loaded.project}>
+            <ClaimDetails claim={loaded} />
+          </ProjectScope>
+        )}
       </QueryState>
       {pending && (
         <ClaimActionDialog
@@ -78,21 +84,28 @@ function ClaimHeader({ claim, onAction }: { claim: Claim; onAction: (pending: Pe
   return (
     <PageHeader
       title={getClaimName(claim)}
-      badge={<PhaseBadge claim={claim} />}
+      badge={
+        <>
+          <PhaseBadge claim={claim} />
+          <ProjectBadge project={claim.project} />
+        </>
+      }
       description={<Facts items={facts} />}
       actions={
         <>
           {(isWaiting || claim.attempts.length > 0) && <WhyButton id={id} isWaiting={isWaiting} />}
-          {!finished_at && (
-            <Button disabled={status.phase === "Terminating"} onClick={() => onAction({ action: "release", claim })}>
-              <CircleStop />
-              {t("release.label")}
+          <Can action="task.manage" project={claim.project}>
+            {!finished_at && (
+              <Button disabled={status.phase === "Terminating"} onClick={() => onAction({ action: "release", claim })}>
+                <CircleStop />
+                {t("release.label")}
+              </Button>
+            )}
+            <Button onClick={() => onAction({ action: "delete", claim })}>
+              <Trash2 />
+              {t("delete.label")}
             </Button>
-          )}
-          <Button onClick={() => onAction({ action: "delete", claim })}>
-            <Trash2 />
-            {t("delete.label")}
-          </Button>
+          </Can>
           <TemporalLink run={{ workflow_id: `gpu-claim.${id}` }} />
         </>
       }

@@ -2,6 +2,7 @@ import { keepPreviousData, useQuery } from "@tanstack/react-query";
 import { CircleStop, Gpu, Trash2 } from "lucide-react";
 import { useState } from "react";
 import { Link } from "react-router";
+import { Can } from "@/access";
 import {
   Button,
   Card,
@@ -12,6 +13,7 @@ import {
   IconButton,
   InlineCode,
   Page,
+  ProjectBadge,
   QueryState,
   RelativeTime,
   Table,
@@ -112,6 +114,7 @@ function ClaimRow({ claim, onAction }: { claim: Claim; onAction: (pending: Pendi
         <Link to={`/gpus/claims/${claim.id}`} className="font-medium hover:underline">
           {name}
         </Link>
+        <ProjectBadge project={claim.project} className="ml-2 align-middle" />
         <p className="truncate font-mono text-xs text-muted">{describeProgram(spec.container).slice(0, 300)}</p>
       </Td>
       <Td>
@@ -133,9 +136,11 @@ function ClaimRow({ claim, onAction }: { claim: Claim; onAction: (pending: Pendi
         <RelativeTime time={claim.created_at} />
       </Td>
       <Td data-actions className="text-right">
-        <IconButton size="sm" label={t(`${action}.named`, { name })} onClick={() => onAction({ action, claim })}>
-          {action === "delete" ? <Trash2 /> : <CircleStop />}
-        </IconButton>
+        <Can action="task.manage" project={claim.project}>
+          <IconButton size="sm" label={t(`${action}.named`, { name })} onClick={() => onAction({ action, claim })}>
+            {action === "delete" ? <Trash2 /> : <CircleStop />}
+          </IconButton>
+        </Can>
       </Td>
     </tr>
   );

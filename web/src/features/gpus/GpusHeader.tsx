@@ -1,5 +1,6 @@
 import { Plus } from "lucide-react";
 import { Link } from "react-router";
+import { Can } from "@/access";
 import { Button, NavTab, NavTabs, PageHeader } from "@/components";
 import { useT } from "./locales";
 
@@ -23,11 +24,13 @@ export function GpusHeader() {
 export function NewClaimButton({ variant }: { variant?: "primary" }) {
   const t = useT();
   return (
-    <Button asChild variant={variant}>
-      <Link to="/gpus/claims/new">
-        <Plus />
-        {t("claims.new")}
-      </Link>
-    </Button>
+    <Can action="task.run">
+      <Button asChild variant={variant}>
+        <Link to="/gpus/claims/new">
+          <Plus />
+          {t("claims.new")}
+        </Link>
+      </Button>
+    </Can>
   );
 }

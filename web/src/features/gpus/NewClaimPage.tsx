@@ -3,7 +3,7 @@ import { Plus } from "lucide-react";
 import { useState } from "react";
 import { useNavigate } from "react-router";
 import { api, unwrap } from "@/api/client";
-import { Alert, Button, Checkbox, Field, InlineCode, Input, Page, PageHeader } from "@/components";
+import { Alert, Button, Checkbox, Field, InlineCode, Input, Page, PageHeader, ProjectField } from "@/components";
 import { CapacityFields, PlacementFields } from "@/features/tasks/DemandFields";
 import {
   ContainerFields,
@@ -60,6 +60,7 @@ export default function NewClaimPage() {
         <div className="grid items-start gap-4 xl:grid-cols-2">
           <div className="flex min-w-0 flex-col gap-4">
             <Section title={t("claims.container")}>
+              <ProjectField action="task.run" />
               <div className="grid gap-4 sm:grid-cols-[3fr_2fr]">
                 <TextField state={state} name="image" placeholder="pytorch/pytorch" />
                 <TextField state={state} name="name" placeholder={taskT("form.optional")} />

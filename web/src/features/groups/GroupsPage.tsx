@@ -2,6 +2,7 @@ import { useQuery } from "@tanstack/react-query";
 import { LogIn, LogOut, Plus, UserPlus, Users } from "lucide-react";
 import { useState } from "react";
 import { Link } from "react-router";
+import { Can } from "@/access";
 import {
   Alert,
   Badge,
@@ -39,10 +40,12 @@ export default function GroupsPage() {
   const [pending, setPending] = useState<PendingAction>();
   const close = () => setPending(undefined);
   const createButton = (variant?: "primary") => (
-    <Button variant={variant} disabled={isAlone} onClick={() => setDialog("create")}>
-      <Plus />
-      {t("create.label")}
-    </Button>
+    <Can action="group.manage">
+      <Button variant={variant} disabled={isAlone} onClick={() => setDialog("create")}>
+        <Plus />
+        {t("create.label")}
+      </Button>
+    </Can>
   );
   const networkLink = (
     <Button asChild>
@@ -68,7 +71,11 @@ export default function GroupsPage() {
           )
         }
       </QueryState>
-      {dialog === "create" && <CreateGroupDialog onClose={() => setDialog("")} />}
+      {dialog === "create" && (
+        <Can action="group.manage">
+          <CreateGroupDialog onClose={() => setDialog("")} />
+        </Can>
+      )}
       {pending &&
         (pending.action === "invite" ? (
           <InviteDialog group={pending.group} onClose={close} />
@@ -92,7 +99,7 @@ function GroupCard({ group, onAction }: { group: Group; onAction: (pending: Pend
     leader ? t("ledBy", { name: leader, term }) : t("noLeader"),
   ];
   const actions = (
-    <>
+    <Can action="group.manage">
       <Button size="sm" disabled={isMember && isFull} onClick={() => onAction({ action: accept, group })}>
         {isMember ? <UserPlus /> : <LogIn />}
         {t(`${accept}.label`)}
@@ -101,7 +108,7 @@ function GroupCard({ group, onAction }: { group: Group; onAction: (pending: Pend
         <LogOut />
         {t(`${exit}.label`)}
       </Button>
-    </>
+    </Can>
   );
   return (
     <Card role="group" aria-label={t("named", { name })}>

@@ -1,4 +1,5 @@
 import { queryOptions } from "@tanstack/react-query";
+import { isAllowed } from "@/api/caller";
 import { api, type Schemas, unwrap } from "@/api/client";
 
 export type Group = Schemas["Group"];
@@ -7,6 +8,7 @@ export type Group = Schemas["Group"];
 export const groupsQuery = queryOptions({
   queryKey: ["groups"],
   queryFn: async () => (await unwrap(api.GET("/api/v1/groups"))).groups,
+  enabled: () => isAllowed("group.read"),
 });
 
 /** Return the request options that select a group. */

@@ -2,6 +2,7 @@ import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { ArrowLeft, ArrowRight, LayoutGrid, Rocket, Trash2, Workflow } from "lucide-react";
 import { type ReactNode, useState } from "react";
 import { Navigate, useNavigate, useSearchParams } from "react-router";
+import { Can, ProjectScope } from "@/access";
 import { api, type Schemas } from "@/api/client";
 import {
   Button,
@@ -50,14 +51,22 @@ export function ReviewSteps({ name }: { name: string }) {
         }
         actions={
           git && (
-            <Button onClick={() => setDiscarding(true)}>
-              <Trash2 />
-              {t("discardImport")}
-            </Button>
+            <Can action="app.delete" project={query.data?.project}>
+              <Button onClick={() => setDiscarding(true)}>
+                <Trash2 />
+                {t("discardImport")}
+              </Button>
+            </Can>
           )
         }
       />
-      <QueryState query={query}>{(app) => <DraftSteps app={app} />}</QueryState>
+      <QueryState query={query}>
+        {(app) => (
+          <ProjectScope project={app.project}>
+            <DraftSteps app={app} />
+          </ProjectScope>
+        )}
+      </QueryState>
       {discarding && (
         <DiscardDialog
           app={name}

@@ -4,7 +4,7 @@ import { useEffect, useState } from "react";
 import { useSearchParams } from "react-router";
 import { api, unwrap } from "@/api/client";
 import { CONNECTION_FAILED, toProblem } from "@/api/errors";
-import { Button, Card, CopyCliCommand, Field, Input, PageHeader, Problem } from "@/components";
+import { Button, Card, CopyCliCommand, Field, Input, PageHeader, Problem, ProjectField } from "@/components";
 import { isValidName } from "../orchestration/changes";
 import { CredentialField } from "./CredentialField";
 import { useT } from "./locales";
@@ -95,6 +95,7 @@ export function SourceStep() {
                 onBlur={() => setListed(url)}
               />
             </Field>
+            <ProjectField action="app.create" className="col-span-full" />
             <Field label={t("name")} hint={t("hint.name")} error={name && !isValidName(name) && t("invalidName")}>
               <Input required autoCapitalize="none" value={name} onChange={(event) => setName(event.target.value)} />
             </Field>

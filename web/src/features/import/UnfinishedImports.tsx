@@ -2,6 +2,7 @@ import { useQuery } from "@tanstack/react-query";
 import { Trash2 } from "lucide-react";
 import { useState } from "react";
 import { Link } from "react-router";
+import { Can } from "@/access";
 import { api, unwrap } from "@/api/client";
 import { Button, Card, CardHeader, IconButton, RelativeTime } from "@/components";
 import { DiscardDialog } from "./DiscardDialog";
@@ -22,7 +23,7 @@ export function UnfinishedImports() {
     <Card>
       <CardHeader title={t("unfinished")} description={t("unfinishedDescription")} />
       <ul aria-label={t("unfinished")} className="divide-y">
-        {apps.map(({ name, git, created_at }) => (
+        {apps.map(({ name, project, git, created_at }) => (
           <li key={name} className="flex items-center gap-2 py-2 pr-2 pl-4">
             <div className="min-w-0 flex-1">
               <p className="truncate font-medium">{name}</p>
@@ -34,9 +35,11 @@ export function UnfinishedImports() {
             <Button size="sm" asChild>
               <Link to={`/import?app=${name}`}>{t("continue")}</Link>
             </Button>
-            <IconButton size="sm" label={t("discardName", { name })} onClick={() => setDiscarding(name)}>
-              <Trash2 />
-            </IconButton>
+            <Can action="app.delete" project={project}>
+              <IconButton size="sm" label={t("discardName", { name })} onClick={() => setDiscarding(name)}>
+                <Trash2 />
+              </IconButton>
+            </Can>
           </li>
         ))}
       </ul>

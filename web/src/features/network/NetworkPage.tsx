@@ -1,4 +1,5 @@
 import { Ellipsis, KeyRound, LogIn, LogOut, Network, Plus } from "lucide-react";
+import { Can, useCan } from "@/access";
 import {
   Button,
   Card,
@@ -29,6 +30,7 @@ import { TokensCard } from "./TokensCard";
 
 /** Show the network. `?node=ID` opens a node's details, and `?dialog=` one of the dialogs. */
 export default function NetworkPage() {
+  const can = useCan();
   const t = useT();
   const { query, nodes } = useNetwork();
   const [openId, setOpenId] = useQueryParam("node");
@@ -72,11 +74,13 @@ export default function NetworkPage() {
           </>
         )}
       </QueryState>
-      {dialog === "add" && <AddPeerDialog onClose={close} />}
-      {dialog === "token" && <CreateTokenDialog onClose={close} />}
-      {dialog === "create" && <CreateNetworkDialog onClose={close} />}
-      {dialog === "join" && <JoinNetworkDialog onClose={close} />}
-      {dialog === "leave" && <LeaveNetworkDialog isAdmin={role === "admin"} onClose={close} />}
+      {dialog === "add" && can("peer.manage") && <AddPeerDialog onClose={close} />}
+      {dialog === "token" && can("network.invite") && <CreateTokenDialog onClose={close} />}
+      <Can action="network.manage">
+        {dialog === "create" && <CreateNetworkDialog onClose={close} />}
+        {dialog === "join" && <JoinNetworkDialog onClose={close} />}
+        {dialog === "leave" && <LeaveNetworkDialog isAdmin={role === "admin"} onClose={close} />}
+      </Can>
     </Page>
   );
 }
@@ -90,23 +94,29 @@ function HeaderActions({ role, onOpen }: { role: NetworkNode["role"]; onOpen: (d
   );
   return (
     <>
-      <Button onClick={() => onOpen("add")}>
-        <Plus />
-        {t("add.action")}
-      </Button>
-      {role === "admin" && (
-        <Button variant="primary" onClick={() => onOpen("token")}>
-          <KeyRound />
-          {t("tokens.create")}
+      <Can action="peer.manage">
+        <Button onClick={() => onOpen("add")}>
+          <Plus />
+          {t("add.action")}
         </Button>
+      </Can>
+      {role === "admin" && (
+        <Can action="network.invite">
+          <Button variant="primary" onClick={() => onOpen("token")}>
+            <KeyRound />
+            {t("tokens.create")}
+          </Button>
+        </Can>
       )}
       {role !== "none" && (
-        <DropdownMenu trigger={menuButton}>
-          <MenuItem destructive onSelect={() => onOpen("leave")}>
-            <LogOut />
-            {t("leave.action")}
-          </MenuItem>
-        </DropdownMenu>
+        <Can action="network.manage">
+          <DropdownMenu trigger={menuButton}>
+            <MenuItem destructive onSelect={() => onOpen("leave")}>
+              <LogOut />
+              {t("leave.action")}
+            </MenuItem>
+          </DropdownMenu>
+        </Can>
       )}
     </>
   );
@@ -115,7 +125,7 @@ function HeaderActions({ role, onOpen }: { role: NetworkNode["role"]; onOpen: (d
 function StartCard({ onOpen }: { onOpen: (dialog: string) => void }) {
   const t = useT();
   const actions = (
-    <>
+    <Can action="network.manage">
       <Button variant="primary" onClick={() => onOpen("create")}>
         <Plus />
         {t("create.action")}
@@ -124,7 +134,7 @@ function StartCard({ onOpen }: { onOpen: (dialog: string) => void }) {
         <LogIn />
         {t("join.action")}
       </Button>
-    </>
+    </Can>
   );
   return (
     <Card>

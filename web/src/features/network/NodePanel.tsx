@@ -2,6 +2,7 @@ import { useMutation } from "@tanstack/react-query";
 import { PlugZap, ShieldOff, Trash2 } from "lucide-react";
 import { useState } from "react";
 import { Link } from "react-router";
+import { Can } from "@/access";
 import { api, type Schemas, unwrap } from "@/api/client";
 import {
   Alert,
@@ -44,16 +45,20 @@ export function NodePanel({ node, membership, hasAddedAddresses, onClose }: Node
         {t("peer.test")}
       </Button>
       {(hasAddedAddresses || !isLive(node)) && (
-        <Button size="sm" onClick={() => setDialog("remove")}>
-          <Trash2 />
-          {t("peer.remove")}
-        </Button>
+        <Can action="peer.manage">
+          <Button size="sm" onClick={() => setDialog("remove")}>
+            <Trash2 />
+            {t("peer.remove")}
+          </Button>
+        </Can>
       )}
       {membership.role === "admin" && peer.verified && peer.status !== "revoked" && (
-        <Button size="sm" className="text-danger" onClick={() => setDialog("revoke")}>
-          <ShieldOff />
-          {t("peer.revoke")}
-        </Button>
+        <Can action="network.manage">
+          <Button size="sm" className="text-danger" onClick={() => setDialog("revoke")}>
+            <ShieldOff />
+            {t("peer.revoke")}
+          </Button>
+        </Can>
       )}
     </>
   );

@@ -1,6 +1,7 @@
 import { useQuery } from "@tanstack/react-query";
 import { KeyRound } from "lucide-react";
 import { useState } from "react";
+import { Can } from "@/access";
 import { api, unwrap } from "@/api/client";
 import { Badge, Button, Card, CardHeader, ConfirmDialog, EmptyState, QueryState } from "@/components";
 import { formatDateTime } from "@/lib/format";
@@ -42,9 +43,11 @@ export function TokensCard() {
                     </p>
                   </div>
                   {status === "active" && (
-                    <Button size="sm" aria-label={t("tokens.revokeLabel", { id })} onClick={() => setRevokedId(id)}>
-                      {t("tokens.revoke")}
-                    </Button>
+                    <Can action="network.invite">
+                      <Button size="sm" aria-label={t("tokens.revokeLabel", { id })} onClick={() => setRevokedId(id)}>
+                        {t("tokens.revoke")}
+                      </Button>
+                    </Can>
                   )}
                 </li>
               ))}

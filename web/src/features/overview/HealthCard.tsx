@@ -37,8 +37,8 @@ function Findings() {
   if (useConnection() === "disconnected")
     return <EmptyState title={t("health.unknown")} description={t("health.unknownHint")} className="flex-1" />;
   if (failed) return <ErrorState error={failed.error} onRetry={failed.refetch} className="m-4" />;
-  if (!apps.data || !providers.data || !peers.data || dependencies.isPending) return <LoadingState />;
-  const issues = listIssues(peers.data, providers.data, apps.data.apps);
+  if (!apps.data || !providers.data || peers.isLoading || dependencies.isPending) return <LoadingState />;
+  const issues = listIssues(peers.data ?? [], providers.data, apps.data.apps);
   const hidden = issues.slice(MAX_ISSUES).length + apps.data.total - apps.data.apps.length;
   if (dependencies.data && issues.length === 0) {
     return (

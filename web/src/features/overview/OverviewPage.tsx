@@ -1,6 +1,7 @@
 import { useQuery } from "@tanstack/react-query";
 import { FolderGit2, Plus } from "lucide-react";
 import { Link } from "react-router";
+import { Can } from "@/access";
 import { Button, Card, EmptyState, Page, PageHeader } from "@/components";
 import { HostCard } from "@/features/host/HostCard";
 import { RecentTasksCard } from "@/features/tasks/RecentTasksCard";
@@ -18,12 +19,14 @@ export default function OverviewPage() {
   const counts = useQuery(appsQuery).data?.counts;
   const isEmpty = counts && Object.values(counts).every((count) => count === 0);
   const importButton = (
-    <Button asChild variant="primary">
-      <Link to="/import">
-        <Plus />
-        {t("import")}
-      </Link>
-    </Button>
+    <Can action="app.create">
+      <Button asChild variant="primary">
+        <Link to="/import">
+          <Plus />
+          {t("import")}
+        </Link>
+      </Button>
+    </Can>
   );
   return (
     <Page>

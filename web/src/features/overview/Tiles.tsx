@@ -2,6 +2,7 @@ import { useQuery } from "@tanstack/react-query";
 import { Boxes, Network, Rocket, Server } from "lucide-react";
 import type { ComponentProps } from "react";
 import { Link } from "react-router";
+import { Can } from "@/access";
 import { Skeleton, StatGrid, StatTile } from "@/components";
 import { formatNumber } from "@/lib/format";
 import { useT } from "./locales";
@@ -52,18 +53,22 @@ export function Tiles() {
         tone={unreachable ? "danger" : "success"}
         hint={unreachable ? t("tiles.unreachable", { count: unreachable }) : t("tiles.providersFine")}
       />
-      <Tile
-        to="/network"
-        label={t("tiles.nodes")}
-        icon={Network}
-        isError={peers.isError}
-        count={nodes?.alive}
-        total={nodes?.total}
-        tone={silent ? "danger" : "success"}
-        hint={
-          silent ? t("tiles.unreachable", { count: silent }) : t(nodes?.total === 1 ? "tiles.alone" : "tiles.nodesFine")
-        }
-      />
+      <Can action="peer.read">
+        <Tile
+          to="/network"
+          label={t("tiles.nodes")}
+          icon={Network}
+          isError={peers.isError}
+          count={nodes?.alive}
+          total={nodes?.total}
+          tone={silent ? "danger" : "success"}
+          hint={
+            silent
+              ? t("tiles.unreachable", { count: silent })
+              : t(nodes?.total === 1 ? "tiles.alone" : "tiles.nodesFine")
+          }
+        />
+      </Can>
     </StatGrid>
   );
 }

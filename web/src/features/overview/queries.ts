@@ -1,4 +1,5 @@
 import { queryOptions } from "@tanstack/react-query";
+import { isAllowed } from "@/api/caller";
 import { api, type Schemas, unwrap } from "@/api/client";
 import { toProblem } from "@/api/errors";
 
@@ -29,6 +30,7 @@ export const peersQuery = queryOptions({
       (list) => list.peers,
       (error) => (toProblem(error).code === "Conflict" ? [] : Promise.reject(error)),
     ),
+  enabled: () => isAllowed("peer.read"),
 });
 
 /** Whether the node reaches its database and Temporal. */

@@ -1,6 +1,7 @@
 import { useQuery } from "@tanstack/react-query";
 import { Layers, Pencil, Plus, Trash2 } from "lucide-react";
 import { useState } from "react";
+import { Can } from "@/access";
 import {
   Alert,
   Button,
@@ -40,10 +41,12 @@ export default function PoolsPage() {
   const [edited, setEdited] = useState<Pool>();
   const [deleted, setDeleted] = useState<Pool>();
   const createButton = (variant?: "primary") => (
-    <Button variant={variant} onClick={() => setDialog("create")}>
-      <Plus />
-      {t("create")}
-    </Button>
+    <Can action="provider.manage">
+      <Button variant={variant} onClick={() => setDialog("create")}>
+        <Plus />
+        {t("create")}
+      </Button>
+    </Can>
   );
   return (
     <Page>
@@ -61,7 +64,11 @@ export default function PoolsPage() {
           )
         }
       </QueryState>
-      {dialog === "create" && <PoolDialog onClose={() => setDialog("")} />}
+      {dialog === "create" && (
+        <Can action="provider.manage">
+          <PoolDialog onClose={() => setDialog("")} />
+        </Can>
+      )}
       {edited && <PoolDialog pool={edited} ownId={own?.node_id} onClose={() => setEdited(undefined)} />}
       {deleted && <DeletePoolDialog pool={deleted} onClose={() => setDeleted(undefined)} />}
     </Page>
@@ -72,14 +79,14 @@ function PoolCard({ pool, onEdit, onDelete }: { pool: Pool; onEdit: () => void; 
   const t = useT();
   const { name, members, missing } = pool;
   const actions = (
-    <>
+    <Can action="provider.manage">
       <IconButton label={t("editNamed", { name })} onClick={onEdit}>
         <Pencil />
       </IconButton>
       <IconButton label={t("deleteNamed", { name })} onClick={onDelete}>
         <Trash2 />
       </IconButton>
-    </>
+    </Can>
   );
   return (
     <Card role="region" aria-label={t("named", { name })}>

@@ -1,5 +1,6 @@
 import { RefreshCw, SearchX, Trash2 } from "lucide-react";
 import { useSearchParams } from "react-router";
+import { Can } from "@/access";
 import { Button, CopyCliCommand, EmptyState, SearchInput, SegmentedControl } from "@/components";
 import { useQueryParam } from "@/lib/hooks";
 import { useT } from "./locales";
@@ -39,20 +40,22 @@ export function ResourceList({ resources, onDeleteAll, ...actions }: ResourceLis
           options={(["all", "online", "offline"] as const).map((value) => ({ value, label: t(`table.${value}`) }))}
         />
         {selected.length > 0 && (
-          <div className="flex flex-wrap items-center gap-2 sm:ml-auto">
-            <span className="text-xs text-muted">{t("table.selected", { count: selected.length })}</span>
-            <CopyCliCommand compact commands={ids.map((id) => ["providers", "refresh", id])} />
-            <Button size="sm" loading={refresh.isPending} onClick={() => refresh.mutate(ids)}>
-              <RefreshCw />
-              {t("refresh")}
-            </Button>
-            {selected.some((each) => each.is_registered) && (
-              <Button size="sm" className="text-danger" onClick={() => onDeleteAll(selected)}>
-                <Trash2 />
-                {t("delete")}
+          <Can action="provider.manage">
+            <div className="flex flex-wrap items-center gap-2 sm:ml-auto">
+              <span className="text-xs text-muted">{t("table.selected", { count: selected.length })}</span>
+              <CopyCliCommand compact commands={ids.map((id) => ["providers", "refresh", id])} />
+              <Button size="sm" loading={refresh.isPending} onClick={() => refresh.mutate(ids)}>
+                <RefreshCw />
+                {t("refresh")}
               </Button>
-            )}
-          </div>
+              {selected.some((each) => each.is_registered) && (
+                <Button size="sm" className="text-danger" onClick={() => onDeleteAll(selected)}>
+                  <Trash2 />
+                  {t("delete")}
+                </Button>
+              )}
+            </div>
+          </Can>
         )}
       </div>
       {shown.length > 0 ? (

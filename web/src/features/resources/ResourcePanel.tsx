@@ -1,6 +1,7 @@
 import { useMutation } from "@tanstack/react-query";
 import { Pencil, PlugZap, RefreshCw, Trash2 } from "lucide-react";
 import { Link } from "react-router";
+import { Can, useCan } from "@/access";
 import { api, type Schemas, unwrap } from "@/api/client";
 import {
   Alert,
@@ -31,13 +32,14 @@ const CONFIG_SECTIONS: Partial<Record<Resource["type"], string>> = { process: "t
 
 /** Show a resource's capacity, what runs on it, its usage history and its description. */
 export function ResourcePanel({ resource, onClose, onEdit, onDelete }: ResourcePanelProps) {
+  const can = useCan();
   const t = useT();
   const { id } = resource;
   const refresh = useRefresh();
   const test = useMutation({
     mutationFn: () => unwrap(api.POST("/api/v1/providers/{provider_id}/test", selectProvider(id))),
   });
-  const actions = (
+  const actions = can("provider.manage") && (
     <>
       <Button size="sm" loading={test.isPending} onClick={() => test.mutate()}>
         <PlugZap />
@@ -146,9 +148,11 @@ function ResourceFacts({ resource }: { resource: Resource }) {
       {resource.node_id && (
         <p className="text-xs text-muted">
           {t("panel.shared")}{" "}
-          <Link className="link underline" to={`/network?node=${encodeURIComponent(resource.node_id)}`}>
-            {t("panel.showPeer")}
-          </Link>
+          <Can action="network.read">
+            <Link className="link underline" to={`/network?node=${encodeURIComponent(resource.node_id)}`}>
+              {t("panel.showPeer")}
+            </Link>
+          </Can>
         </p>
       )}
     </>

@@ -1,4 +1,5 @@
 import { Ellipsis, PanelRight, Pencil, RefreshCw, Trash2 } from "lucide-react";
+import { Can } from "@/access";
 import {
   Badge,
   Button,
@@ -39,14 +40,16 @@ export function ResourceTable({ resources, selected, onSelect, ...actions }: Res
     <Table label={t("table.label")}>
       <thead>
         <tr>
-          <Th className="w-8 pr-0">
-            <Checkbox
-              aria-label={t("table.selectAll")}
-              checked={isComplete}
-              indeterminate={selected.length > 0 && !isComplete}
-              onCheckedChange={(checked) => onSelect(checked ? resources.map((each) => each.id) : [])}
-            />
-          </Th>
+          <Can action="provider.manage">
+            <Th className="w-8 pr-0">
+              <Checkbox
+                aria-label={t("table.selectAll")}
+                checked={isComplete}
+                indeterminate={selected.length > 0 && !isComplete}
+                onCheckedChange={(checked) => onSelect(checked ? resources.map((each) => each.id) : [])}
+              />
+            </Th>
+          </Can>
           <Th>{t("table.name")}</Th>
           <Th className="w-28 max-md:hidden">{t("table.type")}</Th>
           <Th className="w-32 max-md:hidden">{t("table.status")}</Th>
@@ -93,9 +96,11 @@ function ResourceRow({ resource, checked, onCheck, onOpen, onEdit, onDelete }: R
   );
   return (
     <tr className="max-md:*:align-top">
-      <Td className="pr-0">
-        <Checkbox aria-label={t("table.select", { name })} checked={checked} onCheckedChange={onCheck} />
-      </Td>
+      <Can action="provider.manage">
+        <Td className="pr-0">
+          <Checkbox aria-label={t("table.select", { name })} checked={checked} onCheckedChange={onCheck} />
+        </Td>
+      </Can>
       <Td className="min-w-48 py-2.5 wrap-anywhere">
         <button type="button" className="text-left font-medium hover:underline" onClick={() => onOpen(resource)}>
           {name}
@@ -133,36 +138,38 @@ function ResourceRow({ resource, checked, onCheck, onOpen, onEdit, onDelete }: R
         <AmountMeter resource={resource} kind="memory" />
       </Td>
       <Td className="pl-0 text-right">
-        <DropdownMenu trigger={menuButton}>
-          <MenuItem onSelect={() => onOpen(resource)}>
-            <PanelRight />
-            {t("details")}
-          </MenuItem>
-          <MenuItem onSelect={() => refresh.mutate([id])}>
-            <RefreshCw />
-            {t("refresh")}
-          </MenuItem>
-          <CopyCliMenuItem args={["providers", "refresh", id]} />
-          {isConfigured(resource) && (
+        <Can action="provider.manage">
+          <DropdownMenu trigger={menuButton}>
             <MenuItem onSelect={() => onOpen(resource)}>
-              <Pencil />
-              {t("howToEdit")}
+              <PanelRight />
+              {t("details")}
             </MenuItem>
-          )}
-          {resource.is_registered && (
-            <>
-              <MenuSeparator />
-              <MenuItem onSelect={() => onEdit(resource)}>
+            <MenuItem onSelect={() => refresh.mutate([id])}>
+              <RefreshCw />
+              {t("refresh")}
+            </MenuItem>
+            <CopyCliMenuItem args={["providers", "refresh", id]} />
+            {isConfigured(resource) && (
+              <MenuItem onSelect={() => onOpen(resource)}>
                 <Pencil />
-                {t("edit")}
+                {t("howToEdit")}
               </MenuItem>
-              <MenuItem destructive onSelect={() => onDelete(resource)}>
-                <Trash2 />
-                {t("delete")}
-              </MenuItem>
-            </>
-          )}
-        </DropdownMenu>
+            )}
+            {resource.is_registered && (
+              <>
+                <MenuSeparator />
+                <MenuItem onSelect={() => onEdit(resource)}>
+                  <Pencil />
+                  {t("edit")}
+                </MenuItem>
+                <MenuItem destructive onSelect={() => onDelete(resource)}>
+                  <Trash2 />
+                  {t("delete")}
+                </MenuItem>
+              </>
+            )}
+          </DropdownMenu>
+        </Can>
       </Td>
     </tr>
   );

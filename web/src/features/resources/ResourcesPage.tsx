@@ -1,6 +1,7 @@
 import { useQuery } from "@tanstack/react-query";
 import { Cpu, HardDrive, Plus, Server, Wifi } from "lucide-react";
 import { useState } from "react";
+import { Can } from "@/access";
 import { Button, Card, EmptyState, Page, PageHeader, QueryState, Skeleton, StatGrid, StatTile } from "@/components";
 import { formatNumber } from "@/lib/format";
 import { useQueryParam } from "@/lib/hooks";
@@ -24,10 +25,12 @@ export default function ResourcesPage() {
   const opened = query.data?.find(({ id }) => id === openId);
   const actions = { onEdit: setEdited, onDelete: (resource: Resource) => setDeleted([resource]) };
   const addButton = (variant: "primary" | "secondary") => (
-    <Button variant={variant} onClick={() => setDialog("add")}>
-      <Plus />
-      {t("add")}
-    </Button>
+    <Can action="provider.manage">
+      <Button variant={variant} onClick={() => setDialog("add")}>
+        <Plus />
+        {t("add")}
+      </Button>
+    </Can>
   );
   return (
     <Page>
@@ -56,7 +59,11 @@ export default function ResourcesPage() {
         </QueryState>
       </Card>
       {opened && <ResourcePanel key={opened.id} resource={opened} onClose={() => setOpenId("")} {...actions} />}
-      {dialog === "add" && <AddResourceDialog onClose={() => setDialog("")} />}
+      {dialog === "add" && (
+        <Can action="provider.manage">
+          <AddResourceDialog onClose={() => setDialog("")} />
+        </Can>
+      )}
       {edited && <EditResourceDialog resource={edited} onClose={() => setEdited(undefined)} />}
       {deleted && <DeleteResourcesDialog resources={deleted} onClose={() => setDeleted(undefined)} />}
     </Page>

@@ -1,5 +1,6 @@
 import { useMutation, useQuery } from "@tanstack/react-query";
 import { useState } from "react";
+import { Can, useCan } from "@/access";
 import { api, type Schemas, unwrap } from "@/api/client";
 import { queryClient } from "@/api/queries";
 import { Badge, Button, Card, CardHeader, CopyCliCommand, Page, Problem, QueryState, toast } from "@/components";
@@ -24,6 +25,7 @@ export default function PolicyPage() {
 }
 
 function PolicyForm({ status }: { status: Schemas["SchedulerStatus"] }) {
+  const can = useCan();
   const t = useT();
   const [draft, setDraft] = useState<PolicyName>();
   const chosen = draft ?? status.policy;
@@ -45,7 +47,11 @@ function PolicyForm({ status }: { status: Schemas["SchedulerStatus"] }) {
         save.mutate(chosen);
       }}
     >
-      <fieldset aria-label={t("policy.title")} className="grid min-w-0 gap-2 p-4 md:grid-cols-2 xl:grid-cols-3">
+      <fieldset
+        disabled={!can("provider.manage")}
+        aria-label={t("policy.title")}
+        className="grid min-w-0 gap-2 p-4 md:grid-cols-2 xl:grid-cols-3"
+      >
         {status.policies.map(({ name, weights }) => (
           <label
             key={name}
@@ -72,17 +78,19 @@ function PolicyForm({ status }: { status: Schemas["SchedulerStatus"] }) {
         ))}
       </fieldset>
       {save.error && <Problem error={save.error} className="mx-4 mb-4" />}
-      <div className="flex flex-wrap items-center justify-end gap-2 border-t px-4 py-3">
-        <CopyCliCommand args={["scheduler", "set", chosen]} className="mr-auto -ml-2" />
-        {status.is_overridden && (
-          <Button disabled={save.isPending} onClick={() => save.mutate(null)}>
-            {t("policy.reset")}
+      <Can action="provider.manage">
+        <div className="flex flex-wrap items-center justify-end gap-2 border-t px-4 py-3">
+          <CopyCliCommand args={["scheduler", "set", chosen]} className="mr-auto -ml-2" />
+          {status.is_overridden && (
+            <Button disabled={save.isPending} onClick={() => save.mutate(null)}>
+              {t("policy.reset")}
+            </Button>
+          )}
+          <Button type="submit" variant="primary" loading={save.isPending} disabled={chosen === status.policy}>
+            {t("policy.save")}
           </Button>
-        )}
-        <Button type="submit" variant="primary" loading={save.isPending} disabled={chosen === status.policy}>
-          {t("policy.save")}
-        </Button>
-      </div>
+        </div>
+      </Can>
     </form>
   );
 }

@@ -2,6 +2,7 @@ import { useMutation, useQuery } from "@tanstack/react-query";
 import { CircleCheck, FlaskConical } from "lucide-react";
 import { useState } from "react";
 import { Link } from "react-router";
+import { Can } from "@/access";
 import { api, type Schemas, unwrap } from "@/api/client";
 import {
   Alert,
@@ -16,6 +17,7 @@ import {
   InlineCode,
   Page,
   Problem,
+  ProjectField,
   Select,
   Table,
   Td,
@@ -70,11 +72,13 @@ export default function SimulationPage() {
           }}
         >
           <CardBody className="grid gap-4 lg:grid-cols-[2fr_2fr_1fr]">
-            <NodeChoice
-              label={t("simulation.nodes")}
-              selected={scenario.nodes}
-              onChange={(nodes) => change({ nodes })}
-            />
+            <Can action="network.read">
+              <NodeChoice
+                label={t("simulation.nodes")}
+                selected={scenario.nodes}
+                onChange={(nodes) => change({ nodes })}
+              />
+            </Can>
             <ProviderChoice
               label={t("simulation.providers")}
               selected={scenario.providers}
@@ -91,6 +95,7 @@ export default function SimulationPage() {
                 ))}
               </Select>
             </Field>
+            <ProjectField action="placement.simulate" />
           </CardBody>
           <div className="flex flex-wrap items-center justify-between gap-2 border-t px-4 py-3">
             <CopyCliCommand

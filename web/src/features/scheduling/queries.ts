@@ -1,4 +1,5 @@
 import { queryOptions } from "@tanstack/react-query";
+import { isAllowed } from "@/api/caller";
 import { api, type Schemas, unwrap } from "@/api/client";
 
 export type PlacementRecord = Schemas["PlacementRecord"];
@@ -37,4 +38,5 @@ export const membersQuery = queryOptions({
     const [own, { peers }] = await Promise.all([unwrap(api.GET("/api/v1/network")), unwrap(api.GET("/api/v1/peers"))]);
     return { own, peers: peers.filter(({ verified, status }) => verified && status !== "revoked") };
   },
+  enabled: () => isAllowed("network.read"),
 });

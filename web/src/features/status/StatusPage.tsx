@@ -2,6 +2,7 @@ import { useQuery } from "@tanstack/react-query";
 import { Activity, Boxes, CircleCheck, CircleX, RotateCw, SearchX, TriangleAlert } from "lucide-react";
 import { useId, useMemo } from "react";
 import { Link, useSearchParams } from "react-router";
+import { Can } from "@/access";
 import { api, unwrap, withQuery } from "@/api/client";
 import {
   Button,
@@ -74,7 +75,9 @@ export default function StatusPage() {
           </>
         )}
       </QueryState>
-      <TopologyCard />
+      <Can action="network.read">
+        <TopologyCard />
+      </Can>
     </Page>
   );
 }
@@ -113,9 +116,11 @@ function Applications({ apps, updatedAt }: { apps: readonly AppStatus[]; updated
   const shown = useMemo(() => filterStatuses(apps, { search, status }), [apps, search, status]);
   if (!apps.length) {
     const action = (
-      <Button variant="primary" asChild>
-        <Link to="/import">{t("import")}</Link>
-      </Button>
+      <Can action="app.create">
+        <Button variant="primary" asChild>
+          <Link to="/import">{t("import")}</Link>
+        </Button>
+      </Can>
     );
     return (
       <Card>

@@ -1,9 +1,14 @@
+import { useQuery } from "@tanstack/react-query";
 import { ChartLine, Ellipsis, RotateCw, ScrollText, Square } from "lucide-react";
-import { memo } from "react";
+import { memo, type ReactNode } from "react";
 import { Link } from "react-router";
+import { useCan } from "@/access";
+import { caller } from "@/api/caller";
 import { Badge, Button, DropdownMenu, MenuItem, MenuSeparator, Meter, StatusBadge, Td } from "@/components";
 import { isChanging } from "@/features/app/lifecycle";
+import { appQuery } from "@/features/app/queries";
 import { formatBytes, formatDuration, formatPercent } from "@/lib/format";
+import { useStore } from "@/lib/store";
 import { useT } from "./locales";
 import type { AppStatus } from "./statuses";
 
@@ -98,6 +103,14 @@ function Dash() {
   return <span className="text-muted">—</span>;
 }
 
+/** Show the children if the user may operate an application. A status has no project, so that is read if it matters. */
+function IfOperable({ app, children }: { app: string; children: ReactNode }) {
+  const can = useCan();
+  const isAlwaysAllowed = useStore(caller)?.actions.includes("app.operate");
+  const project = useQuery({ ...appQuery(app), enabled: !isAlwaysAllowed }).data?.project;
+  return isAlwaysAllowed || (project && can("app.operate", project)) ? children : null;
+}
+
 function Actions({ app, onAction }: Omit<StatusRowProps, "rowIndex">) {
   const t = useT();
   const hasInstances = app.instances > 0 || app.healthChecks.length > 0;
@@ -121,15 +134,17 @@ function Actions({ app, onAction }: Omit<StatusRowProps, "rowIndex">) {
           {t("metrics")}
         </Link>
       </MenuItem>
-      <MenuSeparator />
-      <MenuItem disabled={disabled} onSelect={() => onAction({ action: "restart", app: app.id })}>
-        <RotateCw />
-        {t("restart")}
-      </MenuItem>
-      <MenuItem destructive disabled={disabled} onSelect={() => onAction({ action: "stop", app: app.id })}>
-        <Square />
-        {t("stop")}
-      </MenuItem>
+      <IfOperable app={app.id}>
+        <MenuSeparator />
+        <MenuItem disabled={disabled} onSelect={() => onAction({ action: "restart", app: app.id })}>
+          <RotateCw />
+          {t("restart")}
+        </MenuItem>
+        <MenuItem destructive disabled={disabled} onSelect={() => onAction({ action: "stop", app: app.id })}>
+          <Square />
+          {t("stop")}
+        </MenuItem>
+      </IfOperable>
     </DropdownMenu>
   );
 }

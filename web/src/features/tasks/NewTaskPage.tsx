@@ -1,12 +1,14 @@
 import { useQuery } from "@tanstack/react-query";
 import { ChevronDown, FileStack } from "lucide-react";
-import { useState } from "react";
+import { useEffect, useState } from "react";
 import { Link, useSearchParams } from "react-router";
+import { useCan, useHasProjects } from "@/access";
+import { selectedProject } from "@/api/caller";
 import { api, unwrap } from "@/api/client";
 import { Alert, Button, DropdownMenu, LoadingState, MenuItem, Page, PageHeader, QueryState } from "@/components";
 import { EMPTY_FORM, fillForm } from "./form";
 import { useT } from "./locales";
-import { selectTask, selectTemplate, type Template, templatesQuery } from "./queries";
+import { getTemplatePath, selectTask, selectTemplate, type Template, templatesQuery } from "./queries";
 import { TaskEditor } from "./TaskEditor";
 import { BackLink } from "./TaskParts";
 import { ParametersDialog } from "./TemplateDialogs";
@@ -27,7 +29,7 @@ export default function NewTaskPage() {
       {from ? (
         <FromTask key={from} id={from} />
       ) : template ? (
-        <FromTemplate key={template} name={template} />
+        <FromTemplate key={template} name={template} project={params.get("project") ?? "default"} />
       ) : (
         <TaskEditor initial={EMPTY_FORM} />
       )}
@@ -48,11 +50,11 @@ function TemplateMenu() {
   );
   return (
     <DropdownMenu trigger={trigger}>
-      {templates.map(({ name, description }) => (
-        <MenuItem key={name} asChild>
-          <Link to={`/tasks/new?template=${name}`} replace>
-            {name}
-            <span className="max-w-40 truncate text-xs text-muted">{description}</span>
+      {templates.map((template) => (
+        <MenuItem key={getTemplatePath(template)} asChild>
+          <Link to={getTemplatePath(template)} replace>
+            {template.name}
+            <span className="max-w-40 truncate text-xs text-muted">{template.description}</span>
           </Link>
         </MenuItem>
       ))}
@@ -66,6 +68,7 @@ function FromTask({ id }: { id: string }) {
     queryKey: ["task-origin", id],
     queryFn: () => unwrap(api.GET("/api/v1/tasks/{task_id}", selectTask(id))),
   });
+  useOriginProject(query.data?.project);
   return (
     <QueryState query={query} loading={<LoadingState className="p-0" />}>
       {(task) => <TaskEditor initial={fillForm(getRepeatableSpec(task))} />}
@@ -73,17 +76,27 @@ function FromTask({ id }: { id: string }) {
   );
 }
 
-function FromTemplate({ name }: { name: string }) {
+function FromTemplate({ name, project }: { name: string; project: string }) {
   const query = useQuery({
     ...READ_ONCE,
-    queryKey: ["template-origin", name],
-    queryFn: () => unwrap(api.GET("/api/v1/task-templates/{template}", selectTemplate(name))),
+    queryKey: ["template-origin", project, name],
+    queryFn: () => unwrap(api.GET("/api/v1/task-templates/{template}", selectTemplate(name, project))),
   });
+  useOriginProject(query.data?.project);
   return (
     <QueryState query={query} loading={<LoadingState className="p-0" />}>
       {(template) => <TemplateEditor template={template} />}
     </QueryState>
   );
+}
+
+/** Start in the project of the original, whose secrets and dependencies the form refers to. */
+function useOriginProject(project: string | undefined): void {
+  const can = useCan();
+  const isSelectable = useHasProjects() && can("task.run", project);
+  useEffect(() => {
+    if (project && isSelectable) selectedProject.set(project);
+  }, [project, isSelectable]);
 }
 
 function TemplateEditor({ template }: { template: Template }) {

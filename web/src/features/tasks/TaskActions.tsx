@@ -1,5 +1,6 @@
 import { Ellipsis, RotateCw, Square, Trash2 } from "lucide-react";
 import { Link } from "react-router";
+import { Can } from "@/access";
 import { api } from "@/api/client";
 import { toProblem } from "@/api/errors";
 import { Button, ConfirmDialog, CopyCliMenuItem, DropdownMenu, MenuItem, MenuSeparator, toast } from "@/components";
@@ -73,21 +74,25 @@ export function TaskMenu({ task, onAction }: { task: Task; onAction: (pending: P
   );
   return (
     <DropdownMenu trigger={trigger}>
-      <MenuItem asChild>
-        <Link to={`/tasks/new?from=${task.id}`}>
-          <RotateCw />
-          {t("runAgain")}
-        </Link>
-      </MenuItem>
+      <Can action="task.run" project={task.project}>
+        <MenuItem asChild>
+          <Link to={`/tasks/new?from=${task.id}`}>
+            <RotateCw />
+            {t("runAgain")}
+          </Link>
+        </MenuItem>
+      </Can>
       <CopyCliMenuItem
         label={t("copyLogsCommand")}
         args={["tasks", "logs", task.id, !task.finished_at && "--follow"]}
       />
-      <MenuSeparator />
-      <MenuItem destructive onSelect={() => onAction({ action, tasks: [task] })}>
-        {task.finished_at ? <Trash2 /> : <Square />}
-        {t(`${action}.label`)}
-      </MenuItem>
+      <Can action="task.manage" project={task.project}>
+        <MenuSeparator />
+        <MenuItem destructive onSelect={() => onAction({ action, tasks: [task] })}>
+          {task.finished_at ? <Trash2 /> : <Square />}
+          {t(`${action}.label`)}
+        </MenuItem>
+      </Can>
     </DropdownMenu>
   );
 }

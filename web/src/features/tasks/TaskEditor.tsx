@@ -2,8 +2,9 @@ import { useMutation, useQuery } from "@tanstack/react-query";
 import { Play } from "lucide-react";
 import { useState } from "react";
 import { useNavigate } from "react-router";
+import { useCan } from "@/access";
 import { api, unwrap } from "@/api/client";
-import { Alert, Button, Field, SegmentedControl, Select, toast } from "@/components";
+import { Alert, Button, Field, ProjectField, SegmentedControl, Select, toast } from "@/components";
 import { buildRunCommand } from "./commands";
 import { ArrayFields, CapacityFields, PlacementFields } from "./DemandFields";
 import { FileFields } from "./FileFields";
@@ -95,21 +96,25 @@ export function TaskEditor({ initial, template }: { initial: TaskForm; template?
 }
 
 function WorkloadSection({ state }: { state: FormState }) {
+  const can = useCan();
   const t = useT();
   const { type } = state.form;
   const providers = useQuery(providersQuery).data;
-  const options = TYPES.map((value) => {
-    const Icon = TYPE_ICONS[value];
-    const label = (
-      <>
-        <Icon />
-        {t(`types.${value}`)}
-      </>
-    );
-    return { value, label };
-  });
+  const options = TYPES.filter((value) => value !== "process" || value === type || can("task.run_process")).map(
+    (value) => {
+      const Icon = TYPE_ICONS[value];
+      const label = (
+        <>
+          <Icon />
+          {t(`types.${value}`)}
+        </>
+      );
+      return { value, label };
+    },
+  );
   return (
     <Section title={t("form.workload")}>
+      <ProjectField action="task.run" />
       <FieldSet label={t("fields.type")} hint={t(`typeHints.${type}`)}>
         <SegmentedControl
           label={t("fields.type")}

@@ -2,6 +2,7 @@ import { useQuery } from "@tanstack/react-query";
 import { RotateCw, Square, Trash2 } from "lucide-react";
 import { useState } from "react";
 import { Link, Navigate, useNavigate, useParams } from "react-router";
+import { Can, ProjectScope } from "@/access";
 import { toProblem } from "@/api/errors";
 import {
   Alert,
@@ -11,6 +12,7 @@ import {
   Page,
   PageHeader,
   Problem,
+  ProjectBadge,
   QueryState,
   RelativeTime,
   TemporalLink,
@@ -38,7 +40,11 @@ export default function TaskPage() {
       <BackLink />
       {task ? <TaskHeader task={task} onAction={setPending} /> : <PageHeader title={id} />}
       <QueryState query={query} loading={<LoadingState className="p-0" />}>
-        {(loaded) => <TaskDetails task={loaded} />}
+        {(loaded) => (
+          <ProjectScope project={loaded.project}>
+            <TaskDetails task={loaded} />
+          </ProjectScope>
+        )}
       </QueryState>
       {pending && (
         <TaskActionDialog
@@ -67,24 +73,33 @@ function TaskHeader({ task, onAction }: { task: Task; onAction: (pending: Pendin
   return (
     <PageHeader
       title={getTaskName(task)}
-      badge={<TaskBadge task={task} />}
+      badge={
+        <>
+          <TaskBadge task={task} />
+          <ProjectBadge project={task.project} />
+        </>
+      }
       description={<Facts items={facts} />}
       actions={
         <>
           {(isWaiting || attempt) && <WhyButton id={task.id} isWaiting={isWaiting} />}
-          <Button asChild>
-            <Link to={`/tasks/new?from=${task.id}`}>
-              <RotateCw />
-              {t("runAgain")}
-            </Link>
-          </Button>
-          <Button
-            disabled={action === "stop" && task.is_stop_requested}
-            onClick={() => onAction({ action, tasks: [task] })}
-          >
-            {action === "stop" ? <Square /> : <Trash2 />}
-            {t(`${action}.label`)}
-          </Button>
+          <Can action="task.run" project={task.project}>
+            <Button asChild>
+              <Link to={`/tasks/new?from=${task.id}`}>
+                <RotateCw />
+                {t("runAgain")}
+              </Link>
+            </Button>
+          </Can>
+          <Can action="task.manage" project={task.project}>
+            <Button
+              disabled={action === "stop" && task.is_stop_requested}
+              onClick={() => onAction({ action, tasks: [task] })}
+            >
+              {action === "stop" ? <Square /> : <Trash2 />}
+              {t(`${action}.label`)}
+            </Button>
+          </Can>
           <TemporalLink run={{ workflow_id: `task.${task.id}` }} />
         </>
       }

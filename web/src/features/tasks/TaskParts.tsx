@@ -1,6 +1,7 @@
 import { Box, ChevronLeft, CircleHelp, Monitor, Plus, SquareTerminal } from "lucide-react";
 import type { ReactNode } from "react";
 import { Link } from "react-router";
+import { Can } from "@/access";
 import type { Schemas } from "@/api/client";
 import { Badge, Button, CopyButton, InlineCode, StatusDot, type Tone } from "@/components";
 import { useNodeTime } from "@/features/deployments/time";
@@ -104,12 +105,14 @@ export function Limits({ resources }: Pick<TaskSpec, "resources">) {
 export function NewTaskButton({ variant }: { variant?: "primary" }) {
   const t = useT();
   return (
-    <Button asChild variant={variant}>
-      <Link to="/tasks/new">
-        <Plus />
-        {t("new")}
-      </Link>
-    </Button>
+    <Can action="task.run">
+      <Button asChild variant={variant}>
+        <Link to="/tasks/new">
+          <Plus />
+          {t("new")}
+        </Link>
+      </Button>
+    </Can>
   );
 }
 

@@ -1,4 +1,5 @@
-import { Checkbox, RelativeTime, Table, Td, Th } from "@/components";
+import { Can, useCan } from "@/access";
+import { Checkbox, ProjectBadge, RelativeTime, Table, Td, Th } from "@/components";
 import { useT } from "./locales";
 import { type PendingAction, TaskMenu } from "./TaskActions";
 import { Reason, RunTime, TaskBadge, TaskSummary } from "./TaskParts";
@@ -15,8 +16,10 @@ interface TaskTableProps {
 
 /** List tasks with their state, resource and run time. */
 export function TaskTable({ label, tasks, selection, onAction }: TaskTableProps) {
+  const can = useCan();
   const t = useT();
-  const isComplete = selection?.ids.length === tasks.length;
+  const selectable = tasks.filter(({ project }) => can("task.manage", project));
+  const isComplete = selectable.length > 0 && selection?.ids.length === selectable.length;
   return (
     <Table label={label} className="table-fixed">
       <thead>
@@ -27,7 +30,7 @@ export function TaskTable({ label, tasks, selection, onAction }: TaskTableProps)
                 aria-label={t("list.selectAll")}
                 checked={isComplete}
                 indeterminate={selection.ids.length > 0 && !isComplete}
-                onCheckedChange={(checked) => selection.onChange(checked ? tasks.map(({ id }) => id) : [])}
+                onCheckedChange={(checked) => selection.onChange(checked ? selectable.map(({ id }) => id) : [])}
               />
             </Th>
           )}
@@ -48,19 +51,26 @@ export function TaskTable({ label, tasks, selection, onAction }: TaskTableProps)
           <tr key={task.id} data-task={task.id} className="max-md:*:align-top">
             {selection && (
               <Td className="pr-0">
-                <Checkbox
-                  aria-label={t("list.select", { name: getTaskName(task) })}
-                  checked={selection.ids.includes(task.id)}
-                  onCheckedChange={(checked) =>
-                    selection.onChange(
-                      checked ? [...selection.ids, task.id] : selection.ids.filter((id) => id !== task.id),
-                    )
-                  }
-                />
+                <Can action="task.manage" project={task.project}>
+                  <Checkbox
+                    aria-label={t("list.select", { name: getTaskName(task) })}
+                    checked={selection.ids.includes(task.id)}
+                    onCheckedChange={(checked) =>
+                      selection.onChange(
+                        checked ? [...selection.ids, task.id] : selection.ids.filter((id) => id !== task.id),
+                      )
+                    }
+                  />
+                </Can>
               </Td>
             )}
             <Td>
-              <TaskSummary task={task} />
+              <div className="flex items-center gap-2">
+                <div className="min-w-0 flex-1">
+                  <TaskSummary task={task} />
+                </div>
+                <ProjectBadge project={task.project} />
+              </div>
               <div className="mt-1.5 flex flex-wrap items-center gap-x-2 gap-y-1 md:hidden">
                 <TaskBadge task={task} />
                 <RelativeTime time={task.created_at} className="text-xs text-muted" />

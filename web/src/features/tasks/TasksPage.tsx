@@ -2,6 +2,7 @@ import { keepPreviousData, useQuery } from "@tanstack/react-query";
 import { CircleAlert, CircleCheck, CirclePlay, Hourglass, ListChecks, SearchX, Square, Trash2, X } from "lucide-react";
 import { useState } from "react";
 import { useSearchParams } from "react-router";
+import { useCan } from "@/access";
 import {
   Button,
   Card,
@@ -38,6 +39,7 @@ const TILES = [
 
 /** Show the number of tasks by state, and the tasks themselves, newest first. */
 export default function TasksPage() {
+  const can = useCan();
   const t = useT();
   const [params, setParams] = useSearchParams();
   const filter = parseFilter(params.get("state") ?? "");
@@ -119,7 +121,7 @@ export default function TasksPage() {
               <TaskTable
                 label={t("list.title")}
                 tasks={tasks}
-                selection={{ ids: selected.map(({ id }) => id), onChange: setIds }}
+                selection={can("task.manage") ? { ids: selected.map(({ id }) => id), onChange: setIds } : undefined}
                 onAction={setPending}
               />
             ) : (

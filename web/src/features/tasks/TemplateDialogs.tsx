@@ -23,7 +23,10 @@ export function ParametersDialog({ template, onRendered, onClose }: ParametersDi
   const render = useMutation({
     mutationFn: () =>
       unwrap(
-        api.POST("/api/v1/task-templates/{template}/render", { ...selectTemplate(name), body: { parameters: values } }),
+        api.POST("/api/v1/task-templates/{template}/render", {
+          ...selectTemplate(name, template.project),
+          body: { parameters: values },
+        }),
       ),
     onSuccess(spec) {
       onRendered(spec);

@@ -2,6 +2,7 @@ import { useQuery } from "@tanstack/react-query";
 import { FileStack, Trash2 } from "lucide-react";
 import { useState } from "react";
 import { Link } from "react-router";
+import { Can } from "@/access";
 import { api } from "@/api/client";
 import {
   Badge,
@@ -12,11 +13,12 @@ import {
   EmptyState,
   IconButton,
   Page,
+  ProjectBadge,
   QueryState,
   toast,
 } from "@/components";
 import { useT } from "./locales";
-import { selectTemplate, type Template, templatesQuery } from "./queries";
+import { getTemplatePath, selectTemplate, type Template, templatesQuery } from "./queries";
 import { NewTaskButton } from "./TaskParts";
 import { TasksHeader } from "./TasksHeader";
 import { describeProgram } from "./tasks";
@@ -25,11 +27,12 @@ import { describeProgram } from "./tasks";
 export default function TemplatesPage() {
   const t = useT();
   const query = useQuery(templatesQuery);
-  const [deleting, setDeleting] = useState("");
+  const [deleting, setDeleting] = useState<Template>();
+  const name = deleting?.name ?? "";
 
   async function remove() {
-    await api.DELETE("/api/v1/task-templates/{template}", selectTemplate(deleting));
-    toast.success(t("templates.deleted", { name: deleting }));
+    await api.DELETE("/api/v1/task-templates/{template}", selectTemplate(name, deleting?.project));
+    toast.success(t("templates.deleted", { name }));
   }
 
   return (
@@ -41,7 +44,11 @@ export default function TemplatesPage() {
             templates.length ? (
               <ul aria-label={t("templates.title")} className="divide-y">
                 {templates.map((template) => (
-                  <TemplateRow key={template.name} template={template} onDelete={() => setDeleting(template.name)} />
+                  <TemplateRow
+                    key={getTemplatePath(template)}
+                    template={template}
+                    onDelete={() => setDeleting(template)}
+                  />
                 ))}
               </ul>
             ) : (
@@ -59,25 +66,26 @@ export default function TemplatesPage() {
       <ConfirmDialog
         open={!!deleting}
         destructive
-        onOpenChange={() => setDeleting("")}
-        title={t("templates.confirmDelete", { name: deleting })}
+        onOpenChange={() => setDeleting(undefined)}
+        title={t("templates.confirmDelete", { name })}
         description={t("templates.deleteEffect")}
         confirmLabel={t("delete.label")}
-        cli={["tasks", "templates", "rm", deleting]}
+        cli={[
+          "tasks",
+          "templates",
+          "rm",
+          name,
+          ...(deleting?.project === "default" ? [] : ["--project", deleting?.project]),
+        ]}
         onConfirm={remove}
       />
     </Page>
   );
 }
 
-function TemplateRow({
-  template: { name, description, spec, parameters },
-  onDelete,
-}: {
-  template: Template;
-  onDelete: () => void;
-}) {
+function TemplateRow({ template, onDelete }: { template: Template; onDelete: () => void }) {
   const t = useT();
+  const { name, project, description, spec, parameters } = template;
   const required = Object.keys(parameters).filter((key) => parameters[key] === null);
   return (
     <li className="flex flex-wrap items-center justify-end gap-x-4 gap-y-2 px-4 py-3">
@@ -85,23 +93,26 @@ function TemplateRow({
         <div className="flex items-center gap-2">
           <h2 className="truncate font-medium">{name}</h2>
           <Badge>{t(`types.${spec.type}`)}</Badge>
+          <ProjectBadge project={project} />
         </div>
         {description && <p className="text-[13px] wrap-anywhere">{description}</p>}
         <p className="truncate font-mono text-xs text-muted">{describeProgram(spec).slice(0, 300)}</p>
       </div>
       <div className="flex items-center gap-1">
-        <CopyCliCommand
-          compact
-          args={["run", "--template", name, ...required.flatMap((key) => ["--param", `${key}=VALUE`])]}
-        />
-        <IconButton size="sm" label={t("templates.delete", { name })} onClick={onDelete}>
-          <Trash2 />
-        </IconButton>
-        <Button asChild size="sm" className="ml-1">
-          <Link to={`/tasks/new?template=${name}`} aria-label={t("templates.useNamed", { name })}>
-            {t("templates.use")}
-          </Link>
-        </Button>
+        <Can action="task.run" project={project}>
+          <CopyCliCommand
+            compact
+            args={["run", "--template", name, ...required.flatMap((key) => ["--param", `${key}=VALUE`])]}
+          />
+          <IconButton size="sm" label={t("templates.delete", { name })} onClick={onDelete}>
+            <Trash2 />
+          </IconButton>
+          <Button asChild size="sm" className="ml-1">
+            <Link to={getTemplatePath(template)} aria-label={t("templates.useNamed", { name })}>
+              {t("templates.use")}
+            </Link>
+          </Button>
+        </Can>
       </div>
     </li>
   );

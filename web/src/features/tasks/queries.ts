@@ -1,5 +1,5 @@
 import { queryOptions } from "@tanstack/react-query";
-import { api, type Schemas, unwrap } from "@/api/client";
+import { api, type Schemas, unwrap, withQuery } from "@/api/client";
 import { FILTERS, type Filter } from "./tasks";
 
 /** Return the query for a page of tasks, newest first, with the counts of all tasks. */
@@ -38,15 +38,20 @@ export const providersQuery = queryOptions({
 
 export type Template = Schemas["TaskTemplate"];
 
+/** Return the path of the form that starts from a template. */
+export function getTemplatePath({ name, project }: Template): string {
+  return withQuery("/tasks/new", { template: name, project: project === "default" ? null : project });
+}
+
 /** All templates, ordered by name. */
 export const templatesQuery = queryOptions({
   queryKey: ["task-templates"],
   queryFn: async () => (await unwrap(api.GET("/api/v1/task-templates"))).templates,
 });
 
-/** Return the request options that select a template. */
-export function selectTemplate(name: string) {
-  return { params: { path: { template: name } } };
+/** Return the request options that select a template, by default in the selected project. */
+export function selectTemplate(name: string, project?: string) {
+  return { params: { path: { template: name }, query: { project } } };
 }
 
 /** The latest tasks on which a new one can depend: those that have succeeded or still can. */

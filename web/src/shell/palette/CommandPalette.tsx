@@ -3,6 +3,7 @@ import { Command } from "cmdk";
 import { Search } from "lucide-react";
 import { Dialog } from "radix-ui";
 import { useEffect, useState } from "react";
+import { useCan } from "@/access";
 import { api, unwrap } from "@/api/client";
 import { useFocusReturn } from "@/components/Dialog";
 import { Problem } from "@/components/Problem";
@@ -47,12 +48,14 @@ export function CommandPalette({ open, onOpenChange }: { open: boolean; onOpenCh
 }
 
 function Results({ onClose, onAction }: { onClose: () => void; onAction: (pending: PendingAction) => void }) {
+  const can = useCan();
   const t = useT();
   const [search, setSearch] = useState("");
   // Not a live key: entries must not move while the user selects one.
   const apps = useQuery({
     queryKey: ["palette"],
     queryFn: async () => (await unwrap(api.GET("/api/v1/apps", { params: { query: { order: "updated" } } }))).apps,
+    enabled: can("app.read"),
   });
   const groups = useCommandGroups(search, apps.data ?? [], onAction);
   // The applications arrive after the first keystrokes, and may hold a better match than the selected one.
@@ -81,7 +84,7 @@ function Results({ onClose, onAction }: { onClose: () => void; onAction: (pendin
       {apps.error && <Problem error={apps.error} className="m-2" />}
       {groups.length === 0 && (
         <p role="status" className="px-4 py-8 text-center text-muted">
-          {t(apps.isPending ? "palette.loading" : "palette.empty")}
+          {t(apps.isLoading ? "palette.loading" : "palette.empty")}
         </p>
       )}
       <Command.List

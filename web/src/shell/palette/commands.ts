@@ -13,8 +13,9 @@ import {
   SunMoon,
 } from "lucide-react";
 import { useMatch, useNavigate } from "react-router";
+import { useCan, useCanOpen } from "@/access";
 import { api, type Schemas, unwrap } from "@/api/client";
-import { type Action, getRunAction, isActive, isChanging } from "@/features/app/lifecycle";
+import { type Action, getRunAction, isActive, isChanging, PERMISSIONS } from "@/features/app/lifecycle";
 import { useT as useAppT } from "@/features/app/locales";
 import { en as appMessages } from "@/features/app/locales/en";
 import { getTaskName } from "@/features/tasks/tasks";
@@ -34,7 +35,7 @@ export interface PendingAction {
   app: string;
 }
 
-const MAX_PER_GROUP = 12;
+const MAX_PER_GROUP = 16;
 const TABS = Object.keys(appMessages.tab).filter((tab) => tab !== "overview") as (keyof typeof appMessages.tab)[];
 const ACTION_ICONS = { deploy: Rocket, start: Play, restart: RotateCw, stop: Square };
 const SUBPAGES = [
@@ -45,21 +46,29 @@ const SUBPAGES = [
   { name: "allocations", to: "/scheduling/allocations" },
   { name: "pools", to: "/scheduling/pools" },
   { name: "groups", to: "/scheduling/groups" },
+  { name: "quotas", to: "/projects/quotas" },
+  { name: "users", to: "/access/users" },
+  { name: "bindings", to: "/access/bindings" },
+  { name: "tokens", to: "/access/tokens" },
 ] as const;
 const SHORTCUTS = [
-  { name: "import", to: "/import" },
-  { name: "newTask", to: "/tasks/new" },
-  { name: "newClaim", to: "/gpus/claims/new" },
-  { name: "addResource", to: "/resources?dialog=add" },
-  { name: "addPeer", to: "/network?dialog=add" },
-  { name: "createToken", to: "/network?dialog=token" },
-  { name: "newAllocation", to: "/scheduling/allocations?dialog=create" },
-  { name: "newPool", to: "/scheduling/pools?dialog=create" },
-  { name: "newGroup", to: "/scheduling/groups?dialog=create" },
+  { name: "import", to: "/import", action: "app.create" },
+  { name: "newTask", to: "/tasks/new", action: "task.run" },
+  { name: "newClaim", to: "/gpus/claims/new", action: "task.run" },
+  { name: "addResource", to: "/resources?dialog=add", action: "provider.manage" },
+  { name: "addPeer", to: "/network?dialog=add", action: "peer.manage" },
+  { name: "createToken", to: "/network?dialog=token", action: "network.invite" },
+  { name: "newAllocation", to: "/scheduling/allocations?dialog=create", action: "task.run" },
+  { name: "newPool", to: "/scheduling/pools?dialog=create", action: "provider.manage" },
+  { name: "newGroup", to: "/scheduling/groups?dialog=create", action: "group.manage" },
+  { name: "newProject", to: "/projects?dialog=create", action: "project.manage" },
+  { name: "newUser", to: "/access/users?dialog=create", action: "user.manage" },
 ] as const;
 
 /** Return the groups of commands that match `search`. Without a search, only the open application's are offered. */
 export function useCommandGroups(search: string, apps: readonly App[], confirm: (pending: PendingAction) => void) {
+  const can = useCan();
+  const canOpen = useCanOpen();
   const t = useT();
   const appT = useAppT();
   const navigate = useNavigate();
@@ -67,14 +76,18 @@ export function useCommandGroups(search: string, apps: readonly App[], confirm: 
   const { data: membership } = useQuery({
     queryKey: ["peers", "membership"],
     queryFn: () => unwrap(api.GET("/api/v1/network")),
+    enabled: can("network.invite"),
   });
   // Not a live key: entries must not move while the user selects one.
   const { data: tasks = [] } = useQuery({
     queryKey: ["palette", "tasks"],
     queryFn: async () => (await unwrap(api.GET("/api/v1/tasks"))).tasks,
+    enabled: can("task.read"),
   });
   // Only an admin node of a network issues join tokens.
-  const shortcuts = SHORTCUTS.filter(({ name }) => name !== "createToken" || membership?.role === "admin");
+  const shortcuts = SHORTCUTS.filter(
+    ({ name, action }) => can(action) && (name !== "createToken" || membership?.role === "admin"),
+  );
   const subjects = [
     ...apps.filter(({ name }) => name === current),
     ...apps.filter(({ name }) => search.trim() && name !== current),
@@ -89,16 +102,25 @@ export function useCommandGroups(search: string, apps: readonly App[], confirm: 
       icon: Box,
     })),
     pages: [
-      ...NAVIGATION.map(({ name, to, icon }) => ({ ...link(to), label: t(`nav.${name}`), keywords: name, icon })),
-      ...(search.trim() ? SUBPAGES : []).map(({ name, to }) => ({
+      ...NAVIGATION.filter(({ to }) => canOpen(to)).map(({ name, to, icon }) => ({
         ...link(to),
-        label: t(`palette.${name}`),
+        label: t(`nav.${name}`),
         keywords: name,
-        icon: CornerDownRight,
+        icon,
       })),
+      ...(search.trim() ? SUBPAGES : [])
+        .filter(({ to }) => canOpen(to))
+        .map(({ name, to }) => ({
+          ...link(to),
+          label: t(`palette.${name}`),
+          keywords: name,
+          icon: CornerDownRight,
+        })),
       ...(search.trim() ? TABS : []).flatMap((tab) => {
         const shared = { label: appT(`tab.${tab}`), keywords: tab, icon: CornerDownRight };
-        return subjects.map(({ name }) => ({ ...link(`/apps/${name}/${tab}`), ...shared, detail: name }));
+        return subjects
+          .filter(({ name, project }) => canOpen(`/apps/${name}/${tab}`, project))
+          .map(({ name }) => ({ ...link(`/apps/${name}/${tab}`), ...shared, detail: name }));
       }),
     ],
     tasks: (search.trim() ? tasks : []).map((task) => ({
@@ -109,14 +131,16 @@ export function useCommandGroups(search: string, apps: readonly App[], confirm: 
     })),
     actions: [
       ...subjects.flatMap((app) =>
-        listActions(app).map((action) => ({
-          id: `${action} ${app.name}`,
-          label: appT(`action.${action}.label`),
-          detail: app.name,
-          keywords: action,
-          icon: ACTION_ICONS[action],
-          run: () => confirm({ action, app: app.name }),
-        })),
+        listActions(app)
+          .filter((action) => can(PERMISSIONS[action], app.project))
+          .map((action) => ({
+            id: `${action} ${app.name}`,
+            label: appT(`action.${action}.label`),
+            detail: app.name,
+            keywords: action,
+            icon: ACTION_ICONS[action],
+            run: () => confirm({ action, app: app.name }),
+          })),
       ),
       ...shortcuts.map(({ name, to }) => ({
         ...link(to),

@@ -18,6 +18,7 @@ export const en = {
     events: "Events",
     variables: "Variables",
     domains: "Domains",
+    firewall: "Firewall",
     volumes: "Volumes",
     revisions: "Revisions",
     orchestration: "Orchestration",

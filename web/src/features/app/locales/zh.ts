@@ -21,6 +21,7 @@ export const zh: Translation<typeof en> = {
     events: "事件",
     variables: "变量",
     domains: "域名",
+    firewall: "防火墙",
     volumes: "存储卷",
     revisions: "版本",
     orchestration: "编排",

@@ -1,0 +1,50 @@
+import type { Translation } from "@/i18n";
+import type { en } from "./en";
+
+export const zh: Translation<typeof en> = {
+  title: "防火墙规则",
+  description: "没有规则时，其他应用无法访问此应用的内部端口，其余流量不受限制。",
+  empty: "暂无防火墙规则",
+  emptyHint: "规则可以向其他应用开放端口、按地址限制客户端，或禁止出站连接。",
+  add: "添加规则",
+  addLabel: "添加",
+  save: "保存",
+  rule: "规则",
+  state: "状态",
+  actions: "操作",
+  kind: "类型",
+  kinds: {
+    "allow-app": "允许其他应用访问",
+    "restrict-sources": "限制客户端地址",
+    "deny-egress": "禁止出站连接",
+  },
+  hints: {
+    "allow-app": "其他应用将获得一个地址，用于访问某个组件的一个端口。",
+    "restrict-sources": "已发布的端口和域名只接受这些客户端。每个端口以最具体的规则为准。",
+    "deny-egress": "应用只能连接自己的组件，以及其他应用向它开放的端口。",
+  },
+  effects: {
+    "allow-app": "{{source}} 可以访问 {{subject}}。",
+    "restrict-sources": "{{subject}} 已发布的端口和域名只接受来自 {{sources}} 的连接。",
+    "deny-egress": "{{subject}} 不能连接外部地址或主机。",
+  },
+  states: {
+    enforced: "已生效",
+    pending: "等待生效",
+    failed: "失败",
+    inactive: "未启用",
+  },
+  source: "来源应用",
+  choose: "请选择应用",
+  sources: "客户端地址",
+  sourcesHint: "IP 地址或 CIDR 网段，每行一个。",
+  component: "组件",
+  allComponents: "所有组件",
+  port: "端口",
+  portHint: "组件自身的端口，而不是主机端口。",
+  optional: "可选",
+  edit: "编辑 {{id}}",
+  remove: "移除 {{id}}",
+  removeLabel: "移除",
+  stillApplied: "在 {{names}} 响应之前，该规则可能仍在其上生效。",
+};
