@@ -88,6 +88,7 @@ export default function NewClaimPage() {
                     onChange={(value) => change({ [name]: value })}
                   />
                 ))}
+                <TextField state={state} name="bandwidth" placeholder={taskT("unlimited")} />
               </div>
             </Section>
             <Section title={taskT("form.scheduling")}>

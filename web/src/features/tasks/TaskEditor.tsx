@@ -148,6 +148,7 @@ function LimitsSection({ state }: { state: FormState }) {
         <TextField state={state} name="timeout" placeholder={t("nodeDefault")} hint={t("hints.timeout")} />
         <TextField state={state} name="gracePeriod" placeholder="10" hint={t("hints.gracePeriod")} />
         <TextField state={state} name="bootTimeout" placeholder={t("nodeDefault")} hint={t("hints.bootTimeout")} />
+        <TextField state={state} name="bandwidth" placeholder={t("unlimited")} />
         <Field label={t("fields.cleanup")}>
           <Select
             value={form.cleanup}

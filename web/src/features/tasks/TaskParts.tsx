@@ -89,14 +89,15 @@ export function RunTime({ attempt }: { attempt: Task["attempts"][number] | undef
 }
 
 /** Show the capacity that a task reserves. */
-export function Limits({ resources }: Pick<TaskSpec, "resources">) {
+export function Limits({ resources }: { resources: Schemas["Resources"] & Partial<TaskSpec["resources"]> }) {
   const t = useT();
-  const { cpu_millis, memory_bytes, storage_bytes, gpu_millis } = resources;
+  const { cpu_millis, memory_bytes, storage_bytes, gpu_millis, bandwidth_bps } = resources;
   const amounts = [
     formatCores(cpu_millis / 1000, useLanguage()),
     formatBytes(memory_bytes),
     storage_bytes > 0 && t("diskAmount", { amount: formatBytes(storage_bytes) }),
     gpu_millis > 0 && `${formatNumber(gpu_millis / 1000, 3)} GPU`,
+    bandwidth_bps && `${formatNumber(bandwidth_bps / 1e6, 3)} Mbit/s`,
   ];
   return amounts.filter(Boolean).join(" · ");
 }

@@ -57,6 +57,7 @@ export function buildDemandOptions(spec: SpecInput): CliArgument[] {
     ...option("--cpu", resources.cpu_millis && resources.cpu_millis / 1000),
     ...option("--memory", formatSize(resources.memory_bytes)),
     ...option("--storage", formatSize(resources.storage_bytes)),
+    ...option("--bandwidth", resources.bandwidth_bps ? `${resources.bandwidth_bps / 1e6}Mbit` : undefined),
     ...option("--gpus", resources.gpu_millis ? resources.gpu_millis / 1000 : undefined),
     ...repeat("--gpu-model", devices.gpu_models),
     ...option("--gpu-memory", formatSize(devices.gpu_memory_bytes)),

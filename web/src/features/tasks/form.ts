@@ -13,6 +13,7 @@ export const NUMBER_RANGES = {
   cpu: [0.01, 1e6, false],
   memory: [8, 1e9, false],
   disk: [0, 1e9, false],
+  bandwidth: [0, 1e6, false],
   gpu: [0, 1000, false],
   gpuMemory: [0, 1e6, false],
   maxPrice: [0, 1e9, false],
@@ -57,7 +58,7 @@ export interface Variable {
   isSecret: boolean;
 }
 
-/** CPU is in cores, memory and disk are in MiB, GPU memory is in GiB, and times are in seconds. */
+/** CPU is in cores, memory and disk in MiB, GPU memory in GiB, bandwidth in Mbit/s, and times in seconds. */
 export interface TaskForm extends Record<NumberName | TextName, string> {
   type: TaskSpec["type"];
   cleanup: "" | "true" | "false";
@@ -106,7 +107,7 @@ export const EMPTY_FORM: TaskForm = {
 };
 
 const TYPE_FIELDS: Record<TaskForm["type"], readonly (keyof TaskForm)[]> = {
-  container: ["image", "entrypoint", "workingDir", "user", "gpu", "gpuModels", "gpuMemory", "devices"],
+  container: ["image", "entrypoint", "workingDir", "user", "bandwidth", "gpu", "gpuModels", "gpuMemory", "devices"],
   process: [],
   vm: ["image", "cloudInit", "ports", "bootTimeout"],
 };
@@ -147,6 +148,7 @@ export function fillForm(spec: TaskSpec): TaskForm {
     cpu: show(resources.cpu_millis, 1000),
     memory: show(resources.memory_bytes, MIB),
     disk: show(resources.storage_bytes || null, MIB),
+    bandwidth: show(resources.bandwidth_bps || null, 1e6),
     gpu: show(resources.gpu_millis || null, 1000),
     gpuModels: devices.gpu_models.join(", "),
     gpuMemory: show(devices.gpu_memory_bytes || null, GIB),
@@ -251,6 +253,7 @@ export function buildSpec(input: TaskForm): SpecInput {
       memory_bytes: scale("memory", MIB),
       storage_bytes: scale("disk", MIB),
       gpu_millis: scale("gpu", 1000),
+      bandwidth_bps: scale("bandwidth", 1e6),
     },
     devices: {
       gpu_models: splitList(form.gpuModels),

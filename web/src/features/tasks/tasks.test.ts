@@ -17,7 +17,13 @@ const SPEC: TaskSpec = {
   user: "nobody",
   vm: { cloud_init: "", boot_timeout_s: null },
   ports: [],
-  resources: { cpu_millis: 70, memory_bytes: 100_000_000, storage_bytes: 2 ** 30, gpu_millis: 500 },
+  resources: {
+    cpu_millis: 70,
+    memory_bytes: 100_000_000,
+    storage_bytes: 2 ** 30,
+    gpu_millis: 500,
+    bandwidth_bps: 1_500_000,
+  },
   devices: { gpu_models: ["A100", "H100"], gpu_memory_bytes: 1.5 * 2 ** 30, counts: { fpga: 2 } },
   placement: {
     providers: ["box"],

@@ -82,7 +82,7 @@ export const en = {
     subject: "User or group",
     kind: "Grant to",
     name: "Name",
-    nameHint: "A single sign-on user's name starts with oidc:",
+    nameHint: "A single sign-on user is named oidc:NAME, and must have signed in once.",
     permissions: "Additional permissions",
     edit: "Change the role of {{name}} in {{project}}",
     revoke: "Revoke the role of {{name}} in {{project}}",

@@ -84,7 +84,7 @@ export const zh: Translation<typeof en> = {
     subject: "用户或用户组",
     kind: "授予对象",
     name: "名称",
-    nameHint: "单点登录用户的名称以 oidc: 开头",
+    nameHint: "单点登录用户的名称为 oidc:NAME，且必须至少登录过一次。",
     permissions: "附加权限",
     edit: "更改 {{name}} 在 {{project}} 中的角色",
     revoke: "撤销 {{name}} 在 {{project}} 中的角色",

@@ -196,6 +196,7 @@ export const en = {
     cpu: "CPU (cores)",
     memory: "Memory (MiB)",
     disk: "Disk (MiB)",
+    bandwidth: "Bandwidth (Mbit/s)",
     gpu: "GPUs",
     gpuModels: "GPU models",
     gpuMemory: "Memory per GPU (GiB)",

@@ -188,6 +188,7 @@ export const zh: Translation<typeof en> = {
     cpu: "CPU（核）",
     memory: "内存（MiB）",
     disk: "磁盘（MiB）",
+    bandwidth: "带宽（Mbit/s）",
     gpu: "GPU 数量",
     gpuModels: "GPU 型号",
     gpuMemory: "单卡显存（GiB）",
