@@ -183,8 +183,9 @@ async def _handle_iarnet_error(request: Request, error: Exception) -> JSONRespon
 
 
 async def _suggest_app(request: Request, name: str) -> str:
-    """Return a hint with the closest application name, or "" if `name` exists or nothing is close."""
-    names = [app.name for app in await request.app.state.context.store.apps.list()]
+    """Return a hint with the closest name that the caller may read, or "" if `name` is one or nothing is close."""
+    apps = await request.app.state.context.store.apps.list(request.user.list_projects("app.read"))
+    names = [app.name for app in apps]
     closest = [] if name in names else get_close_matches(name, names, n=1)
     return f"Did you mean {closest[0]!r}?" if closest else ""
 

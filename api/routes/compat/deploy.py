@@ -10,6 +10,7 @@ from api.permissions import AccessDep, PrincipalDep, VisibleProjectsDep, require
 from api.routes.changes import deploy_app, start_app
 from api.runs.starter import RunAccepted
 from api.schemas.compat_application import Application, to_application
+from api.secret_scope import SecretScope
 from api.views.apps import AppRecords, load_app_records, load_records_of_apps
 from iarnet.errors import ChangeInProgress, NotFound, PrerequisiteMissing
 from iarnet.models.access import Principal
@@ -67,13 +68,20 @@ async def get_application(app: AppName, context: ContextDep, principal: Principa
     dependencies=[require("app.deploy", "app")],
 )
 async def run_application(
-    body: CompatDeployBody, context: ContextDep, access: AccessDep, starter: StarterDep, response: Response
+    body: CompatDeployBody,
+    context: ContextDep,
+    access: AccessDep,
+    principal: PrincipalDep,
+    starter: StarterDep,
+    response: Response,
 ) -> CompatDeployAccepted:
     """Start a stopped application at its last revision, or deploy the latest commit of any other."""
     await access.authorize("app", body.id)
     app = await context.store.apps.get(body.id)
-    start = start_app if app.status == "stopped" and app.revision else deploy_app
-    run = await start(app.name, context, starter, response)
+    if app.status == "stopped" and app.revision:
+        run = await start_app(app.name, context, starter, response)
+    else:
+        run = await deploy_app(app.name, context, starter, SecretScope(context, principal, app.project), response)
     return CompatDeployAccepted(id=app.name, **run.model_dump())
 
 
