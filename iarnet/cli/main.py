@@ -160,7 +160,8 @@ def _hoist_global_options(args: list[str], run_options: Collection[str]) -> list
             rest += [arg, remaining.pop(0)]
             continue
         name, equals, _ = arg.partition("=")
-        if name not in GLOBAL_OPTIONS:
+        # `providers add` has its own --context, which is that of a kubeconfig.
+        if name not in GLOBAL_OPTIONS or (name == "--context" and rest[:2] == ["providers", "add"]):
             rest.append(arg)
             continue
         front.append(arg)
