@@ -25,6 +25,7 @@ EXCLUDED_MARKERS = {"quick": {"slow", "docker"}, "test": {"slow"}, "test-all": s
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--tier", choices=list(EXCLUDED_MARKERS), default="test-all", help="the Make target's selection")
+    parser.addoption("--update-access-matrix", action="store_true", help="rewrite tests/unit/api/access_matrix.txt")
 
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:

@@ -1,0 +1,310 @@
+"""Calls every route and RPC with every role, and compares the outcomes with `access_matrix.txt`.
+
+After adding a route or changing a role, write the file again and review its diff:
+
+    .venv/bin/python -m pytest tests/unit/api/test_access_matrix.py -n 0 --update-access-matrix
+
+A route that names its target in the body or the query needs an entry in `REQUESTS`.
+"""
+
+import asyncio
+import json
+import re
+import sqlite3
+from collections.abc import AsyncIterator, Iterator
+from contextlib import closing
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+from typing import Any, NamedTuple
+from urllib.parse import urlencode
+
+import grpc
+import httpx
+import pytest
+from fastapi import FastAPI
+from fastapi.routing import APIRoute, APIWebSocketRoute
+from starlette.types import Message
+
+from api.access import create_authenticator
+from api.app import ROUTERS, create_app
+from api.context import ApiContext
+from api.permissions import list_requirements
+from api.rpc.server import PUBLIC_METHODS, REQUIRED_PERMISSIONS, create_grpc_server
+from iarnet.models.access import PROJECT_ACTIONS, ROLES
+from iarnet.rpc.analysis_pb2_grpc import CodeAnalysisServiceServicer
+from iarnet.secrets.encrypted_store import EncryptedSecretStore
+from tests.registries import OfflineRegistryClient
+from tests.task_service import add_task_service
+from tests.unit.api.conftest import BASE, TOKEN
+from tests.unit.api.two_projects import FOREIGN, MISSING, OVERRIDE, OWN, Names, create_project
+from tests.users import add_user, bearer
+
+MATRIX = Path(__file__).with_name("access_matrix.txt")
+HEADER = """\
+# Who may call what. `test_access_matrix.py` generates this file, and says how.
+#
+#   Y  allowed (the request may still fail for another reason)     -  denied with 403
+#   ?  404, exactly as if the target did not exist                 .  denied with 401
+#
+# Callers: n has no token, and u is a user without a role. v, d, o and a are a viewer, a deployer, an operator and an
+# administrator. Under `own` and `foreign` they have that role in one project, and the target is in it or in another
+# one. Under `all` they have it in all projects. `foreign` is empty if the operation has nothing to do with projects.
+#
+#    own      foreign  all
+n u  v d o a  v d o a  v d o a  operation [permissions]
+"""
+
+SPEC = {"image": "busybox:stable", "command": ["true"]}
+ROUTE = {"app": "{app}", "component": "web", "path": "/new", "to": [{"component": "web"}]}
+DOMAIN = {"app": "{app}", "component": "web", "certificate": "none"}
+_GATEWAY_REQUESTS: dict[str, dict[str, Any]] = {
+    "POST /communication/domains": DOMAIN | {"host": "new.localhost"},
+    "POST /communication/endpoints": {"app": "{app}", "component": "web", "address": "192.0.2.7"},
+    "POST /communication/routes": ROUTE,
+    **{f"GET /communication/{kind}?app": {"app": "{app}"} for kind in ("domains", "endpoints", "routes")},
+}
+REQUESTS: dict[str, dict[str, Any]] = {
+    **_GATEWAY_REQUESTS,
+    **{operation.replace(" ", " /api/v1"): body for operation, body in _GATEWAY_REQUESTS.items()},
+    "DELETE /api/v1/apps/{app}?keep_data": {"keep_data": "false"},
+    "GET /api/v1/apps/{app}/revisions/{number}/changes": {"since": "2"},
+    "GET /api/v1/volumes?app": {"app": "{app}"},
+    "POST /api/deploy": {"id": "{app}"},
+    "POST /api/v1/apps": {"url": "https://example.com/new.git"},
+    "POST /api/v1/replay": {"workflow_id": "{workflow_id}"},
+    "POST /api/v1/simulations": {"lose": ["memory"]},
+    "POST /api/v1/tasks": {"tasks": [SPEC]},
+    "POST /api/v1/tasks?process": {"tasks": [{"type": "process", "command": ["true"]}]},
+    "PUT /api/v1/projects/{project}/role-bindings/{subject_kind}/{subject}": {"role": "administrator"},
+    "PUT /api/v1/role-bindings/{subject_kind}/{subject}": {"role": "administrator"},
+}
+"""The body of a POST or PUT, or else the query. An operation with `?` is an additional row for its route."""
+
+PARAMETERS = {
+    "component": "web",
+    "number": "1",
+    "subject_kind": "group",
+    "volume": "data",
+    # These are looked up within a project. Both projects are asked for the names of the caller's own.
+    "name": f"{OWN}-secret",
+    "registry": f"{OWN}.example.com",
+    "subject": f"{OWN}-team",
+    "template": f"{OWN}-template",
+}
+_PLACEHOLDER = re.compile(r"\{(\w+)\}")
+
+
+class Operation(NamedTuple):
+    method: str
+    path: str
+    variant: str
+    actions: tuple[str, ...]
+    has_selection: bool
+
+    @property
+    def name(self) -> str:
+        return f"{self.method} {self.path}{self.variant}"
+
+    @property
+    def names_target(self) -> bool:
+        """Whether the request names a resource, rather than selecting a project."""
+        used = _PLACEHOLDER.findall(self.path + json.dumps(REQUESTS.get(self.name)))
+        return not Names(OWN).by_parameter.keys().isdisjoint(used)
+
+    @property
+    def concerns_projects(self) -> bool:
+        return self.has_selection or self.names_target or not PROJECT_ACTIONS.isdisjoint(self.actions)
+
+
+class Reply(NamedTuple):
+    status: int
+    text: str
+
+
+def list_operations() -> Iterator[Operation]:
+    def takes_selection(dependant: Any) -> bool:
+        is_selection = any(each.alias == "project" for each in dependant.query_params)
+        return is_selection or any(map(takes_selection, dependant.dependencies))
+
+    for route in (route for router in ROUTERS for route in router.routes):
+        assert isinstance(route, APIRoute | APIWebSocketRoute)
+        actions = tuple(each.action for each in list_requirements(route))
+        for method in route.methods or () if isinstance(route, APIRoute) else ["WS"]:
+            plain = Operation(method, route.path_format, "", actions, takes_selection(route.dependant))
+            variants = (name.removeprefix(plain.name) for name in REQUESTS if name.startswith(f"{plain.name}?"))
+            yield from (plain._replace(variant=variant) for variant in ("", *variants))
+
+
+@dataclass
+class Node:
+    """The API on a store with two projects. The store is restored after each change."""
+
+    app: FastAPI
+    client: httpx.AsyncClient
+    database: sqlite3.Connection
+    names: dict[str, Names]
+    tokens: dict[str, str]
+    snapshot: sqlite3.Connection = field(default_factory=lambda: sqlite3.connect(":memory:"))
+
+    async def call(self, operation: Operation, caller: str, project: str | None) -> Reply:
+        """Send a request whose target is in a project. With None, it selects no project."""
+        values = PARAMETERS | self.names[project or OWN].by_parameter
+
+        def fill(text: str) -> str:
+            return _PLACEHOLDER.sub(lambda found: values.get(found[1], "unknown"), text)
+
+        path, content = fill(operation.path), json.loads(fill(json.dumps(REQUESTS.get(operation.name, {}))))
+        has_body = operation.method in ("POST", "PUT", "PATCH")
+        # Selecting one's own project must not open a resource of another one.
+        selection = {"project": OWN if operation.names_target else project} if project else {}
+        query = selection | ({} if has_body else content)
+        headers = bearer(self.tokens[caller]) if caller in self.tokens else {}
+        async with asyncio.timeout(120):
+            if operation.method == "WS":
+                return await self._open_websocket(path, query, headers)
+            response = await self.client.request(
+                operation.method, path, params=query, headers=headers, json=content if has_body else None
+            )
+        if operation.method != "GET" and response.status_code not in (400, 401, 403, 404):
+            self.snapshot.backup(self.database)
+        return Reply(response.status_code, response.text)
+
+    async def _open_websocket(self, path: str, query: dict[str, Any], headers: dict[str, str]) -> Reply:
+        raw = [(b"host", b"localhost"), *((key.lower().encode(), value.encode()) for key, value in headers.items())]
+        scope = {"type": "websocket", "path": path, "query_string": urlencode(query).encode(), "headers": raw}
+        received, sent = asyncio.Queue[Message](), asyncio.Queue[Message]()
+        received.put_nowait({"type": "websocket.connect"})
+        received.put_nowait({"type": "websocket.disconnect", "code": 1000})
+        await self.app(scope, received.get, sent.put)
+        first = sent.get_nowait()
+        if first["type"] == "websocket.http.response.start":
+            return Reply(first["status"], sent.get_nowait()["body"].decode())
+        return Reply(101 if first["type"] == "websocket.accept" else 401, "")
+
+    def anonymize(self, reply: Reply, project: str) -> Reply:
+        """Replace what the request itself named, and what differs between any two requests."""
+        text = re.sub(r'"request_id":"[^"]*"', "", reply.text)
+        for marker in self.names[project].markers:
+            text = text.replace(marker, "NAME")
+        return Reply(reply.status, text)
+
+
+@pytest.fixture
+async def node(api_context: ApiContext, tmp_path: Path) -> AsyncIterator[Node]:
+    secrets = EncryptedSecretStore(api_context.store.secrets, b"k" * 32)
+    context = add_task_service(
+        replace(api_context, secrets=secrets, registries=OfflineRegistryClient(secrets)), tmp_path
+    )
+    app = create_app(context)
+    async with httpx.AsyncClient(transport=httpx.ASGITransport(app), base_url=BASE, headers=bearer(TOKEN)) as client:
+        names = {project: await create_project(context, client, project) for project in (OWN, FOREIGN)}
+        del client.headers["authorization"]
+        tokens = {"nobody": await add_user(context, "nobody")}
+        for role in ROLES:
+            tokens[role] = await add_user(context, role, role, OWN)
+            tokens[f"all-{role}"] = await add_user(context, f"all-{role}", role, None)
+        with closing(sqlite3.connect(tmp_path / "store.db", timeout=60)) as database:
+            found = Node(app, client, database, names | {MISSING: Names(MISSING)}, tokens)
+            database.execute("PRAGMA synchronous = OFF")
+            database.backup(found.snapshot)
+            with closing(found.snapshot):
+                yield found
+
+
+def to_cell(reply: Reply) -> str:
+    return {401: ".", 403: "-"}.get(reply.status, "Y")
+
+
+def format_row(name: str, actions: tuple[str, ...], *groups: list[str]) -> str:
+    cells = "  ".join(" ".join(group or " " * len(ROLES)) for group in groups)
+    return f"{cells}  {name} [{', '.join(actions) or 'public'}]"
+
+
+async def check_route(node: Node, operation: Operation, problems: list[str]) -> str:
+    """Return the operation's row, and add what must never happen to `problems`."""
+
+    async def call(caller: str, project: str | None) -> Reply:
+        reply = await node.call(operation, caller, project)
+        if reply.status == 500:
+            problems.append(f"{operation.name} fails for {caller}: {reply.text}")
+        if project != FOREIGN and caller in ROLES and any(each in reply.text for each in node.names[FOREIGN].markers):
+            problems.append(f"{operation.name} shows a foreign name to {caller}: {reply.text}")
+        if (
+            caller.endswith("viewer")
+            and (OVERRIDE in reply.text or f"{OWN}-secret" in reply.text)
+            and reply.status < 300
+        ):
+            problems.append(f"{operation.name} shows an override or a secret to {caller}: {reply.text}")
+        return reply
+
+    outsiders = [to_cell(await call(caller, OWN)) for caller in ("anonymous", "nobody")]
+    own, foreign = [to_cell(await call(role, OWN)) for role in ROLES], []
+    for role in ROLES if operation.concerns_projects else ():
+        other, missing = [node.anonymize(await call(role, each), each) for each in (FOREIGN, MISSING)]
+        foreign.append("?" if other.status == 404 else to_cell(other))
+        if other != missing and other.status >= 400:
+            problems.append(f"{operation.name} tells {role} a foreign target from a missing one: {other}, {missing}")
+        if other.status < 400 and operation.names_target:
+            problems.append(f"{operation.name} lets {role} reach a foreign target")
+        if operation.method == "GET" and not operation.names_target:
+            await call(role, None)
+    everywhere = [to_cell(await call(f"all-{role}", FOREIGN)) for role in ROLES]
+    return format_row(operation.name, operation.actions, outsiders, own, foreign, everywhere)
+
+
+async def check_rpcs(node: Node) -> list[str]:
+    authenticate = create_authenticator(TOKEN, node.app.state.context.identity.verifier.authenticate)
+    server = await create_grpc_server(authenticate, CodeAnalysisServiceServicer())
+    port = server.add_insecure_port("127.0.0.1:0")
+    await server.start()
+    cells = {grpc.StatusCode.UNAUTHENTICATED: ".", grpc.StatusCode.PERMISSION_DENIED: "-"}
+    rows = []
+    try:
+        async with grpc.aio.insecure_channel(f"127.0.0.1:{port}") as channel:
+
+            async def call(method: str, caller: str) -> str:
+                metadata = [("authorization", f"Bearer {node.tokens[caller]}")] if caller in node.tokens else []
+                stream = channel.unary_stream(method)(b"", metadata=metadata, timeout=120)
+                try:
+                    await stream.read()
+                except grpc.aio.AioRpcError as error:
+                    return cells.get(error.code(), "Y")
+                finally:
+                    stream.cancel()
+                return "Y"
+
+            # `test_permissions.py` checks that these are all of the server's methods.
+            for method in sorted(PUBLIC_METHODS | REQUIRED_PERMISSIONS.keys()):
+                groups = (("anonymous", "nobody"), ROLES, (), [f"all-{role}" for role in ROLES])
+                outcomes = [[await call(method, caller) for caller in group] for group in groups]
+                actions = (REQUIRED_PERMISSIONS[method][0],) if method in REQUIRED_PERMISSIONS else ()
+                rows.append(format_row(f"RPC {method}", actions, *outcomes))
+    finally:
+        await server.stop(None)
+    return rows
+
+
+async def test_outcomes_match_the_matrix(node: Node, pytestconfig: pytest.Config) -> None:
+    operations, problems = sorted(list_operations(), key=lambda each: (each.path, each.name)), list[str]()
+    assert REQUESTS.keys() <= {each.name for each in operations}
+    rows = [await check_route(node, operation, problems) for operation in operations]
+    matrix = HEADER + "".join(f"{row}\n" for row in (*rows, *await check_rpcs(node)))
+    if pytestconfig.getoption("update_access_matrix"):
+        MATRIX.write_text(matrix)
+    assert not problems, "\n".join(problem[:600] for problem in problems)
+    assert matrix.splitlines() == MATRIX.read_text().splitlines(), "See this module's docstring."
+
+    # The searches for foreign names and for overrides prove something only if there is something to find.
+    lists = [each for each in operations if each.method == "GET" and not each.names_target]
+    revealing = {each.path for each in lists if FOREIGN in (await node.call(each, "all-administrator", None)).text}
+    kinds = ("apps", "claims", "deployments", "placements", "role-bindings", "tasks", "usage", "volumes", "workloads")
+    assert revealing >= {"/metrics", "/api/status", "/communication/routes", *(f"/api/v1/{kind}" for kind in kinds)}
+    reads = [each for each in operations if each.method == "GET" and each.actions == ("app.read",)]
+    configured = [each.path for each in reads if OVERRIDE in (await node.call(each, "deployer", OWN)).text]
+    assert {path.rpartition("/")[2] for path in configured} >= {
+        "analysis",
+        "applications",
+        "changes",
+        "plan",
+        "revisions",
+    }
