@@ -11,7 +11,7 @@ from itertools import count
 import structlog
 from pydantic import ValidationError
 
-from iarnet.errors import GatewayRefused, GatewayUnavailable, IarnetError, PortTaken, ProviderRefused
+from iarnet.errors import GatewayRefused, GatewayUnavailable, IarnetError, NotFound, PortTaken, ProviderRefused
 from iarnet.firewall.layout import AppLayout, load_layout
 from iarnet.gateway.base import Gateways
 from iarnet.gateway.noop import NoopGateway
@@ -27,6 +27,7 @@ from iarnet.models.firewall import (
     select_rules,
 )
 from iarnet.models.instance import InstanceSpec
+from iarnet.models.traffic import AppNetwork
 from iarnet.planning.firewall import build_obstacle_error, find_rule_obstacle
 from iarnet.providers.base import LOCAL_PROVIDER_ID, Provider, Providers
 from iarnet.providers.capabilities import (
@@ -208,7 +209,7 @@ class FirewallController:
         await self._save(
             attempt,
             applied=tuple(attempt.remaining),
-            problems={id: error.message for id, error in attempt.errors.items()},
+            problems={id: error.message for id, error in attempt.errors.items() if not isinstance(error, NotFound)},
             addresses={each.id: _format_address(attempt, each) for each in attempt.remaining if each.source_app},
         )
         return attempt.errors
@@ -264,11 +265,11 @@ class FirewallController:
         for rule in select_rules(attempt.remaining, "deny-egress"):
             with attempt.attribute_errors(rule):
                 policy = await self._build_policy(app, provider.info.id)
-                bridges = {i.bridge for i in attempt.layout.instances if i.provider_id == provider.info.id} - {""}
+                network = await _require_network(provider, app)
                 await self._save(attempt, has_egress_filter=True)
-                if filters.pop(app, None) != (policy, bridges):
+                if filters.pop(app, None) != (policy, network):
                     await require_egress_control(provider).restrict_egress(app, policy)
-                filters[app] = (policy, bridges)
+                filters[app] = (policy, network)
 
     async def _build_policy(self, app: str, provider_id: str) -> EgressPolicy:
         """List the gateway's listeners in the application's network: its own ports, and its links to others."""
@@ -321,10 +322,15 @@ class FirewallController:
                     await require_egress_control(attempt.provider).restrict_egress(source, policy)
 
 
+async def _require_network(provider: Provider, app: str) -> AppNetwork:
+    """Raise `NotFound` while an application's first instance is recorded, but its network is not created yet."""
+    if (network := await require_network_lookup(provider).find_network(app)) is None:
+        raise NotFound(f"{app} has no network yet.", where=provider.info.id, hint="Wait for its deployment.")
+    return network
+
+
 async def _build_link(attempt: _Pass, provider: Provider, rule: FirewallRule) -> AppLink:
-    if (network := await require_network_lookup(provider).find_network(rule.source_app or "")) is None:
-        message = f"{rule.source_app} has no network yet."
-        raise GatewayUnavailable(message, where=provider.info.id, hint="Wait for its deployment.")
+    network = await _require_network(provider, rule.source_app or "")
     link = AppLink.model_validate(
         {"rule_id": rule.id, "source": rule.source_app, "address": network.addresses[0]}
         | rule.model_dump(include={"component", "port", "access_port"})

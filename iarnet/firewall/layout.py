@@ -1,4 +1,4 @@
-"""Where an application runs and is published, as far as firewall rules depend on it."""
+"""The providers that run and publish an application, as far as firewall rules depend on them."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass

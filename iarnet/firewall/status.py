@@ -1,4 +1,4 @@
-"""Whether firewall rules are in force, according to what the controllers have recorded."""
+"""The status of firewall rules, according to the states that the controllers have recorded."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass

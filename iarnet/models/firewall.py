@@ -41,7 +41,7 @@ Cidr = Annotated[str, Field(max_length=64, examples=["203.0.113.0/24"]), AfterVa
 
 
 class FirewallRuleSpec(Value):
-    """What a rule does.
+    """The kind and the subject of a firewall rule.
 
     - `allow-app` lets the application `source_app` reach `port` of `component`.
     - `restrict-sources` admits only clients in `sources` to published ports and domains: to those of `port` of
@@ -127,7 +127,7 @@ class EgressDestination(Value):
 
 
 class EgressPolicy(Value):
-    """All that an application's instances may send beyond their own network, besides TCP responses to the host.
+    """The exceptions to an application's denied egress, besides TCP responses to the host.
 
     `udp_ports` are the instances' ports from which they may answer the gateway's datagrams.
     """
@@ -137,7 +137,7 @@ class EgressPolicy(Value):
 
 
 class FirewallState(Value):
-    """What has been applied of an application's rules on one provider.
+    """The state of an application's rules on one provider.
 
     Attributes:
         applied: The rules that the provider and its gateway have confirmed, as they were at that time.

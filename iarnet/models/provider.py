@@ -47,8 +47,8 @@ class ProviderCapabilities(Value):
         gateway: A gateway serves its instances. Requires `app_networks` and `publish_ports`.
         native_services: It implements `NativeServices`: the platform's own services carry its traffic.
         tunnels: Its gateway exchanges traffic with those of other providers, so an application can span them.
-        firewall: The kinds of firewall rule that it enforces. Without `native_services`, `allow-app` means that it
-            implements `NetworkLookup`, and `deny-egress` that it implements `EgressControl`.
+        firewall: The kinds of firewall rule that it enforces. Without `native_services`, it then implements
+            `NetworkLookup` and, for `deny-egress`, `EgressControl`.
         self_healing: The platform probes and restarts instances by itself; see `Instance.is_restarting`.
         builds: It belongs to a peer that builds images for other members; see `PeerBuilds`.
         host_port_range: The first and last host port that may be published, if a peer's owner sets them.

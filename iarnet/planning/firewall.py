@@ -1,4 +1,4 @@
-"""Which firewall rules a provider can enforce. Planning, the API and the firewall controller all ask here."""
+"""The obstacles to enforcing a firewall rule on a provider, shared by planning, the API and the controller."""
 
 from collections.abc import Iterable, Iterator, Sequence
 

@@ -138,7 +138,9 @@ async def test_forced_kill_is_reported(harness: KubernetesHarness) -> None:
 async def test_server_accepts_gpus_and_scheduling_options(kube: KubernetesCluster) -> None:
     options = {"node_selector": {"pool": "gpu"}, "tolerations": ("gpu=yes:NoSchedule",), "pull_secrets": ("hub",)}
     async with kubernetes_harness(kube, namespace=kube.create_namespace(), storage_class="", **options) as harness:
-        spec = build_spec(harness, resources=Resources(cpu_millis=1500, memory_bytes=GIB, gpu_millis=1500))
+        resources = Resources(cpu_millis=1500, memory_bytes=GIB, gpu_millis=1500)
+        container = ContainerOptions(drain_timeout_s=0, bandwidth_bps=10**7)
+        spec = build_spec(harness, resources=resources, container=container)
         image = PodImage(spec.image, architecture="arm64", docker_config='{"auths": {}}')
         workload = await launcher.create_workload(await watch_workloads(harness.cluster), spec, image, PlainSecrets())
         await launcher.write_pod_data(harness.cluster, workload, spec, image, PlainSecrets())
@@ -146,6 +148,8 @@ async def test_server_accepts_gpus_and_scheduling_options(kube: KubernetesCluste
         pod, own = (await get_pod(harness, spec.name))["spec"], harness.names.controller(spec.name)
         amounts = {"cpu": "1500m", "memory": str(GIB), "nvidia.com/gpu": "2"}
         assert pod["containers"][0]["resources"] == {"requests": amounts, "limits": amounts}
+        annotations = (await get_pod(harness, spec.name))["metadata"]["annotations"]
+        assert [annotations[f"kubernetes.io/{each}-bandwidth"] for each in ("ingress", "egress")] == ["10000000"] * 2
         assert pod["nodeSelector"] == {"pool": "gpu", "kubernetes.io/arch": "arm64"}
         assert {"key": "gpu", "operator": "Equal", "value": "yes", "effect": "NoSchedule"} in pod["tolerations"]
         assert pod["imagePullSecrets"] == [{"name": "hub"}, {"name": own}]
