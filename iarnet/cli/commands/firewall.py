@@ -16,7 +16,7 @@ _PortOption = Annotated[
 
 
 def list_rules(ctx: typer.Context, app: AppArgument) -> None:
-    """List an application's firewall rules, and whether each is in force."""
+    """List an application's rules and their states."""
     session = get_session(ctx)
     found = session.client.get("apps", validate_app_name(app), "firewall")
     if session.output.json:
@@ -46,7 +46,7 @@ def restrict_sources(
         list[str], typer.Option("--source", metavar="CIDR", help="Admit clients from this range. Repeatable.")
     ],
     component: Annotated[
-        str | None, typer.Argument(metavar="[COMPONENT]", help="Defaults to all components.", show_default=False)
+        str | None, typer.Argument(metavar="COMPONENT", help="Defaults to all components.", show_default=False)
     ] = None,
     port: _PortOption = None,
     replace: Annotated[bool, typer.Option("--replace", help="Change the sources of an existing rule.")] = False,
