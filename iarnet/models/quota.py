@@ -85,7 +85,7 @@ class Quota(Value):
 
 
 class QuotaAmounts(Value):
-    """What counts against the limits of a `Quota`, in the same units."""
+    """The amounts that count against the limits of a `Quota`, in the same units."""
 
     cpu_millis: int = 0
     memory_bytes: int = 0
@@ -99,7 +99,7 @@ class QuotaAmounts(Value):
 
 
 class QuotaAccount(Value):
-    """What the queue needs to know about a project besides its rows: the use of its applications, and its spend.
+    """A project's quota and its use outside the queue: that of its applications, and its spend.
 
     `spend` is 0 if the quota does not limit it.
     """
@@ -129,7 +129,7 @@ class QuotaStatus(Value):
 
 
 def measure_lease(lease: Lease) -> QuotaAmounts:
-    """Return what a lease counts by itself: the most that its instance can use, which may exceed its reservation."""
+    """Return the use of a single lease: the most that its instance can use, which may exceed its reservation."""
     resources = lease.resources
     return QuotaAmounts(
         cpu_millis=resources.cpu_millis if is_task_app(lease.app) else resources.cpu_limit_millis,
@@ -142,7 +142,7 @@ def measure_lease(lease: Lease) -> QuotaAmounts:
 
 
 def sum_use(leases: Iterable[Lease], unreachable: Collection[str] = ()) -> QuotaAmounts:
-    """Return what a project's unexpired leases count against its quota.
+    """Return the use of a project's quota by its unexpired leases.
 
     An allocation stands for its members, and a replica may have one more instance while it is replaced.
 

@@ -26,7 +26,7 @@ _NO_ACCOUNT = QuotaAccount()
 
 
 def cap_priority(priority: int, project: str, accounts: Mapping[str, QuotaAccount]) -> int:
-    """Return what a priority of a project's work counts against the work of other projects."""
+    """Return the priority that a project's work has against the work of other projects."""
     return min(priority, accounts.get(project, _NO_ACCOUNT).quota.max_priority)
 
 

@@ -30,7 +30,7 @@ class QuotaReclaimer:
 
     Args:
         store: Holds the quotas and the work.
-        stop_app: Starts to stop an application, or cancels the deployment that prevents that and returns False.
+        stop_app: Starts to stop an application, and returns False if that is not possible now.
         node: This node's name.
         clock: The current time.
     """

@@ -47,7 +47,7 @@ def read_project_leases(connection: Connection, project: str, now: datetime) -> 
 
 
 def read_spend(connection: Connection, project: str, quota: Quota, now: datetime) -> float:
-    """Return what a project has spent this month, or 0 if its quota does not limit that."""
+    """Return a project's spend in this month, or 0 if its quota does not limit that."""
     return 0.0 if quota.monthly_spend is None else float(sum_monthly_spend(connection, project, now))
 
 

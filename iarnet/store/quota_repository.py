@@ -33,7 +33,7 @@ class QuotaRepository(Protocol):
         ...
 
     async def read_accounts(self, projects: Collection[str]) -> dict[str, QuotaAccount]:
-        """Return what the queue needs to know about these projects. It is empty for a single one without a quota."""
+        """Return the accounts of these projects, or none for a single project without a quota."""
         ...
 
     async def check(self, leases: Sequence[Lease]) -> None:

@@ -72,3 +72,15 @@ def test_full_application_is_replaced_but_not_grown_and_is_stopped_with_its_data
     running.ok("quotas", "rm", "default")
     running.ok("start", "budget")
     assert HTTP.get(running.address("budget")).text == "xxx"
+
+
+def test_deployment_that_never_ends_does_not_prevent_reclaiming(running: NodeProcess, repositories: Path) -> None:
+    stuck = component("stuck", "sleep 1000000", ports="[8080]", health="{type: tcp, start_period: 1h}")
+    source = application(repositories / "stalling", stuck)
+    running.ok("projects", "create", "slow")
+    running.ok("--project", "slow", "deploy", source.url, "--name", "stalling", "--detach")
+    until(lambda: running.containers("stalling"), "its container exists", 120)
+    running.ok("quotas", "set", "slow", "--workloads", "0", "--grace-period", "0")
+    until(lambda: running.ok("--json", "status", "stalling").json["status"] == "stopped", "it is stopped", 120)
+    until(lambda: not read(running, "projects/slow/quota")["used"]["workloads"], "its leases are released")
+    assert running.containers("stalling") == {}

@@ -2,9 +2,12 @@
 
 from functools import partial
 
-from temporalio.client import Client, WorkflowExecutionStatus
+from temporalio.client import Client
+from temporalio.common import WorkflowIDConflictPolicy
 
+from activities.options import SHARED_TASK_QUEUE, WORKFLOW_TASK_TIMEOUT
 from activities.watches import WatchActivities
+from iarnet.models.access import ACTOR_MEMO_KEY, SYSTEM_ACTOR
 from iarnet.models.workflow_io import ChangeRequest
 from iarnet.quotas.reclaimer import QuotaReclaimer
 from iarnet.store.base import Clock, Store
@@ -18,10 +21,21 @@ def create_reclaimer(
 
 
 async def _stop_app(watches: WatchActivities, client: Client, app: str) -> bool:
-    """Start `StopApp`, or cancel the deployment that holds the lock: one can be made to last for a day."""
-    if await watches.start_change(ChangeRequest(app=app, cause="stop", fetch=False)):
+    """Start `StopApp`, and return False if another stop or a deletion holds the lock."""
+    request, workflow_id = ChangeRequest(app=app, cause="stop", fetch=False), f"change.{app}"
+    if await watches.start_change(request):
         return True
-    change = await client.get_workflow_handle(f"change.{app}").describe()
-    if change.workflow_type == "DeployApp" and change.status == WorkflowExecutionStatus.RUNNING:
-        await client.get_workflow_handle(change.id, run_id=change.run_id).cancel()
-    return False
+    if (await client.get_workflow_handle(workflow_id).describe()).workflow_type != "DeployApp":
+        return False
+    # Waiting or cancelling would let a user keep the lock, with one long deployment or a series of them.
+    await client.start_workflow(
+        "StopApp",
+        request,
+        id=workflow_id,
+        task_queue=SHARED_TASK_QUEUE,
+        id_conflict_policy=WorkflowIDConflictPolicy.TERMINATE_EXISTING,
+        static_summary=f"stop {app}",
+        task_timeout=WORKFLOW_TASK_TIMEOUT,
+        memo={ACTOR_MEMO_KEY: SYSTEM_ACTOR},
+    )
+    return True
