@@ -36,6 +36,7 @@ from iarnet.errors import (
     StopUnconfirmed,
     VolumeUnavailable,
 )
+from iarnet.models.access import SYSTEM_ACTOR
 from iarnet.models.app import App, Revision
 from iarnet.models.base import AppName
 from iarnet.models.deployment import Deployment
@@ -275,8 +276,17 @@ async def restart_app(
 )
 async def cancel_change(app: AppName, context: ContextDep, starter: StarterDep, response: Response) -> RunAccepted:
     """Cancel the change in progress and roll back its effects."""
-    await context.store.apps.get(app)
+    await _check_cancellable(context.store, app)
     return _with_location(response, await starter.cancel(app))
+
+
+async def _check_cancellable(store: Store, name: str) -> None:
+    """Refuse to cancel a stop with which the node enforces a quota."""
+    project = (await store.apps.get(name)).project
+    latest = [(each.status, each.cause, each.actor) for each in await store.deployments.list(name, limit=1)]
+    if latest == [("running", "stop", SYSTEM_ACTOR)] and (await store.quotas.get_status(project)).exceeded:
+        message = f"{name} is being stopped because project {project} is over its quota."
+        raise Conflict(message, where=name, hint=f"See `iarnet quotas show {project}`.")
 
 
 async def _build_deploy_request(

@@ -3,6 +3,10 @@
 import httpx
 
 from api.context import ApiContext
+from iarnet.models.access import SYSTEM_ACTOR
+from iarnet.models.quota import Quota
+from iarnet.models.resources import GIB, Resources
+from tests.contract.store.builders import begin_input, lease
 from tests.users import add_user, bearer
 
 PATH = "/api/v1/projects/lab/quota"
@@ -24,3 +28,11 @@ async def test_members_see_the_quota_and_only_a_node_administrator_sets_it(
     assert (await client.delete(PATH)).status_code == 204
     assert (await client.get(PATH)).json()["quota"]["workloads"] is None
     assert (await client.put("/api/v1/projects/absent/quota", json={"workloads": 3})).status_code == 404
+
+
+async def test_stop_that_enforces_a_quota_cannot_be_cancelled(client: httpx.AsyncClient, shop: ApiContext) -> None:
+    await shop.store.ledger.reserve([lease("held")], {"box": Resources(memory_bytes=GIB)})
+    await shop.store.quotas.save("default", Quota(workloads=0))
+    await shop.store.deployments.begin(begin_input(cause="stop", actor=SYSTEM_ACTOR, run_id="stop"))
+    refused = await client.post("/api/v1/apps/shop/cancel")
+    assert (refused.status_code, "over its quota" in refused.text) == (409, True)
