@@ -37,8 +37,8 @@ _ERRORS = error_responses(NotFound, Conflict)
 class RoleView(Value):
     """What a role grants when it is bound in one project, and when it is bound in all."""
 
-    name: Role
-    project_actions: list[Action]
+    name: Role = Field(examples=["viewer"])
+    project_actions: list[Action] = Field(examples=[["app.read", "logs.read"]])
     all_projects_actions: list[Action]
 
 

@@ -4,12 +4,12 @@ from datetime import datetime
 from typing import Any
 
 from pydantic import ValidationError
-from sqlalchemy import Connection, Row, bindparam, select, update
+from sqlalchemy import Connection, Row, bindparam, func, select, update
 
 from iarnet.errors import AlreadyExists, InvalidInput, NotFound, StaleEpoch
 from iarnet.models.app import App, AppOverrides, AppStatus
 from iarnet.models.control import ControlEntry
-from iarnet.models.project import ProjectFilter
+from iarnet.models.project import DEFAULT_PROJECT, ProjectFilter
 from iarnet.models.source import GitSource
 from iarnet.models.workload import is_task_app
 from iarnet.store.app_names import claim_app_name, ensure_app_project, filter_by_app_project, read_last_deployment
@@ -21,7 +21,7 @@ from iarnet.store.tables import app_controls, app_names, apps, deployments, port
 from iarnet.store.traffic import increment_traffic_version
 
 _PROJECT = select(app_names.c.project).where(app_names.c.name == apps.c.name).scalar_subquery()
-_APPS = select(apps, _PROJECT.label("project")).order_by(apps.c.name)
+_APPS = select(apps, func.coalesce(_PROJECT, DEFAULT_PROJECT).label("project")).order_by(apps.c.name)
 _CONTROLS = select(app_controls.c.entry)
 _ANY_SOURCE = select(sources.c.commit).limit(1)
 _OTHER_RUNNING_DEPLOYMENT = (

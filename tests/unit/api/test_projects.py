@@ -14,6 +14,9 @@ from api.streaming.notice_filter import NoticeFilter
 from iarnet.errors import NotFound
 from iarnet.models.access import ACTION_RULES, Action
 from iarnet.models.change_notice import ChangeNotice
+from iarnet.models.devices import Device
+from iarnet.models.lease import Lease
+from iarnet.models.resources import Capacity, Resources
 from iarnet.models.source import GitSource
 from tests.unit.api.conftest import TOKEN
 from tests.unit.api.test_change_notices import CHANGES, add_event, offer, receive, server
@@ -114,6 +117,21 @@ async def test_explanation_and_simulation_leave_out_foreign_work(
         assert FOREIGN in complete.text
         assert names[OWN].task_id in limited.text
         assert not [each for each in names[FOREIGN].markers if each in limited.text]
+
+
+@pytest.mark.usefixtures("names")
+async def test_devices_name_only_own_holders(
+    api_context: ApiContext, client: httpx.AsyncClient, operator: dict[str, str]
+) -> None:
+    (state,), gpus = await api_context.store.providers.list_states(), Resources(gpu_millis=1000)
+    capacity = Capacity(total=gpus, used=Resources(), available=gpus, devices=(Device(id="gpu0"),))
+    await api_context.store.providers.save_state(state.model_copy(update={"capacity": capacity}))
+    shared: dict[str, Any] = {"provider_id": "memory", "component": "web", "resources": Resources(gpu_millis=500)}
+    leases = [Lease(id=app, app=app, instance=app, state="active", **shared) for app in (OWN_APP, FOREIGN_APP)]
+    await api_context.store.ledger.reserve(leases, {"memory": gpus})
+    for headers, holders in ((bearer(TOKEN), [OWN_APP, FOREIGN_APP]), (operator, [OWN_APP])):
+        (device,) = (await client.get("/api/v1/gpus", headers=headers)).json()["devices"]
+        assert ([each["id"] for each in device["holders"]], device["granted_millis"]) == (holders, 1000)
 
 
 async def test_notices_name_only_readable_subjects(api_context: ApiContext, names: dict[str, Names]) -> None:
