@@ -25,9 +25,7 @@ OpenPage = Callable[..., Page]
 Inspect = Callable[[Page, str, str], None]
 
 # The controls that change nothing on the node, except that everyone manages their own API tokens.
-HARMLESS = re.compile(
-    r"(Copy|Download|Export|Show|Search|Zoom|Fit|Follow|Pause|Refresh$|Actions (for|of)|Logs|Metrics|Create a token)"
-)
+HARMLESS = r"Copy|Download|Export|Show|View|Search|Zoom|Fit|Follow|Pause|Refresh now|Actions (for|of)|Create a token"
 LIST_CONTROLS = """(root) =>
   [...root.querySelectorAll("button, [role=menuitem], a[href*='/new'], a[href*='/import']")]
   .filter((each) => !each.matches("[aria-pressed], [role=radio], [role=switch]"))
@@ -229,9 +227,10 @@ def test_viewer_is_offered_no_change(
     offered = {path: list_controls(page) for path in visit_all_pages(page, workload_paths)}
     assert {"/ui/tasks/templates", f"/ui/apps/{APP}/firewall", "/ui/projects/quotas"} < offered.keys()
     assert ("/ui/network" in offered) == (project is None)
-    # These open the details of a row.
-    rows = {"held", *(each["name"] for each in node.api("GET", "/api/resources").json()["resources"]), node.name}
-    changes = {path: [each for each in names - rows if not HARMLESS.match(each)] for path, names in offered.items()}
+    # The names of an allocation, a resource and a node open their details.
+    rows = ["held", node.name, *(each["name"] for each in node.api("GET", "/api/resources").json()["resources"])]
+    harmless = re.compile("|".join([HARMLESS, *map(re.escape, rows)]))
+    changes = {path: [each for each in names if not harmless.match(each)] for path, names in offered.items()}
     assert {path: names for path, names in changes.items() if names} == {}
 
     page.goto(f"/ui/apps/{APP}")

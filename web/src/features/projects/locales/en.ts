@@ -22,7 +22,7 @@ export const en = {
   quotas: {
     title: "Quotas",
     named: "Quota of {{name}}",
-    edit: "Edit quota",
+    edit: "Edit",
     editNamed: "Edit the quota of {{name}}",
     effect:
       "Leave a field empty for no limit. If the project uses more than a limit, work is stopped after the grace period.",

@@ -25,7 +25,7 @@ export const zh: Translation<typeof en> = {
   quotas: {
     title: "配额",
     named: "{{name}} 的配额",
-    edit: "编辑配额",
+    edit: "编辑",
     editNamed: "编辑 {{name}} 的配额",
     effect: "留空表示不限制。项目用量超过上限时，工作负载将在宽限期结束后被停止。",
     unlimited: "不限",
