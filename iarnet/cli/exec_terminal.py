@@ -11,10 +11,11 @@ from collections.abc import Iterator
 from contextlib import contextmanager, nullcontext, suppress
 
 from websockets.exceptions import ConnectionClosed
+from websockets.frames import CloseCode
 from websockets.sync.client import ClientConnection
 
 from iarnet.cli.client import error_from_problem_details
-from iarnet.errors import NodeUnreachable
+from iarnet.errors import NodeUnreachable, Unauthorized
 from iarnet.runtime.exec_protocol import CLOSE, RESIZE, STATUS, STDERR, STDIN, STDOUT, encode_exec_frame
 
 _READ_SIZE = 1 << 16
@@ -33,17 +34,18 @@ def attach_terminal(connection: ClientConnection, *, reads: bool, terminal: bool
 
 def _relay_output(connection: ClientConnection) -> int:
     files = {STDOUT: sys.stdout.buffer, STDERR: sys.stderr.buffer}
-    with suppress(ConnectionClosed):
+    hint = "The command may still be running. Check before you repeat it."
+    try:
         while data := connection.recv(decode=False):
             channel, rest = data[0], data[1:]
             if channel == STATUS:
                 return _exit_code(rest)
             files[channel].write(rest)
             files[channel].flush()
-    raise NodeUnreachable(
-        "Lost the connection to the node while the command was running.",
-        hint="The command may still be running. Check before you repeat it.",
-    )
+    except ConnectionClosed as closed:
+        if closed.rcvd and closed.rcvd.code == CloseCode.POLICY_VIOLATION:
+            raise Unauthorized("Your access was revoked or reduced while the command was running.", hint=hint) from None
+    raise NodeUnreachable("Lost the connection to the node while the command was running.", hint=hint)
 
 
 def _exit_code(status: bytes) -> int:
