@@ -44,7 +44,9 @@ def _relay_output(connection: ClientConnection) -> int:
             files[channel].flush()
     except ConnectionClosed as closed:
         if closed.rcvd and closed.rcvd.code == CloseCode.POLICY_VIOLATION:
-            raise Unauthorized("Your access was revoked or reduced while the command was running.", hint=hint) from None
+            raise Unauthorized(
+                "Your access was revoked or reduced while the command was running.", hint=hint
+            ) from None
     raise NodeUnreachable("Lost the connection to the node while the command was running.", hint=hint)
 
 
