@@ -49,7 +49,7 @@ router = APIRouter(prefix=_PREFIX, tags=["authentication"], dependencies=[Depend
     dependencies=[PUBLIC],
 )
 async def list_sign_in_methods(context: ContextDep) -> SignInMethods:
-    """Return what a sign-in page should offer. No token is required."""
+    """Return the methods that a sign-in page should offer. No token is required."""
     oidc = context.auth.oidc
     provider = OidcMethod(name=oidc.name or urlsplit(oidc.issuer).hostname or "") if oidc.issuer else None
     return SignInMethods(password=await context.store.users.has_passwords(), oidc=provider)
@@ -144,7 +144,7 @@ async def finish_single_sign_on(body: OidcTokenBody, request: Request, context: 
     dependencies=[require("account.read", "user")],
 )
 async def get_caller(principal: PrincipalDep) -> Caller:
-    """Return who the token identifies, and what it may do now. It needs no role."""
+    """Return the principal that the token identifies, with its current permissions. It needs no role."""
     user = principal if isinstance(principal, UserPrincipal) else None
     return Caller(
         name=principal.name,

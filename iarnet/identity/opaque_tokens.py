@@ -40,7 +40,7 @@ class RefreshToken(NamedTuple):
         return f"iarnet_refresh_{self.id}_{self.family}{self.secret}"
 
     def hash(self) -> RefreshHashes:
-        """Return what the store keeps of the token."""
+        """Return the hashes that the store keeps of the token."""
         return RefreshHashes(hash_secret(self.family), hash_secret(self.secret))
 
 

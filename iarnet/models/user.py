@@ -100,7 +100,7 @@ class SigningKey(NamedTuple):
 
 
 class CredentialAccess(NamedTuple):
-    """What the store knows about a credential of an enabled user.
+    """A stored credential of an enabled user, with the data that verifies it.
 
     Attributes:
         principal: All of the user's permissions, whatever the credential's scope.

@@ -91,7 +91,8 @@ def test_cli_signs_in_through_the_browser(
     node: NodeProcess, open_page: OpenPage, browser_errors: BrowserErrors, tmp_path: Path
 ) -> None:
     browser_errors.allow(r"request to another host: http://127\.0\.0\.1:\d+/(callback|favicon)")
-    browser_errors.allow_status(404, "/favicon.ico")
+    # The CLI has no icon, and may have exited by the time the browser asks for one.
+    browser_errors.allow(r"Failed to load resource: .*/favicon\.ico$")
     iarnet = [sys.executable, "-m", "iarnet", "--context", "lab"]
     environment = node.environment | {"IARNET_CONTEXTS_FILE": str(tmp_path / "contexts.json")}
     argv = [*iarnet, "login", node.url, "--sso", "--no-browser"]
