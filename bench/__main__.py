@@ -11,6 +11,7 @@ from collections.abc import Awaitable, Callable
 from pathlib import Path
 
 from bench import (
+    authorization,
     console,
     crash_recovery,
     deploy_time,
@@ -68,6 +69,7 @@ BENCHMARKS: dict[str, Benchmark] = {
     "host_failover": host_failover.run,
     "peer_deploy_time": peer_deploy_time.run,
     "kubernetes_deploy_time": kubernetes_deploy_time.run,
+    "authorization": authorization.run,
     "console": console.run,
 }
 
