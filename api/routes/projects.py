@@ -18,7 +18,7 @@ ProjectPath = Annotated[str, Path(pattern=PROJECT_NAME_PATTERN, examples=["visio
 
 
 class ProjectPatch(Value):
-    """What a project is for."""
+    """The new description of a project."""
 
     description: str = Field(pattern=r"^[^\x00-\x1f]*$", max_length=200, examples=["The computer vision group"])
 

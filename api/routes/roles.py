@@ -35,7 +35,7 @@ _ERRORS = error_responses(NotFound, Conflict)
 
 
 class RoleView(Value):
-    """What a role grants when it is bound in one project, and when it is bound in all."""
+    """The actions that a role grants when it is bound in one project, and when it is bound in all."""
 
     name: Role = Field(examples=["viewer"])
     project_actions: list[Action] = Field(examples=[["app.read", "logs.read"]])

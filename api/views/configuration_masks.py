@@ -1,4 +1,4 @@
-"""What a caller without `app.configure` sees of an application's configuration.
+"""The part of an application's configuration that a caller without `app.configure` sees.
 
 Overrides can put a sensitive value into almost any field, and commands, files and build instructions are source code.
 The fields that stay visible are therefore listed, and every other one is reset to its default.

@@ -301,7 +301,7 @@ class RoleBinding(Value):
 
     @property
     def actions(self) -> frozenset[Action]:
-        """What it grants in its project, or without one on the whole node."""
+        """The actions that it grants in its project, or without one on the whole node."""
         return list_role_actions(self.role, in_all_projects=self.project is None).union(self.permissions)
 
 

@@ -132,7 +132,7 @@ def _delete(connection: Connection, name: str) -> None:
     _require_no_secrets_or_templates(connection, name)
     for app in select_rows(connection, _NAMES, project=name).scalars().all():
         if is_name_in_use(connection, app):
-            raise _not_empty_error(name, f"the application {app}, or its volumes or secrets", "iarnet ls")
+            raise _not_empty_error(name, f"the application {app}, or its volumes", "iarnet apps")
         release_app_name(connection, app)
     retire_project_usage(connection, name)
     delete_rows(connection, tables.role_bindings, project=name)
