@@ -234,7 +234,7 @@ def test_viewer_is_offered_no_change(
     assert {path: names for path, names in changes.items() if names} == {}
 
     page.goto(f"/ui/apps/{APP}")
-    click(page, "Search")
+    page.get_by_role("button", name="Search").click()
     expect(page.get_by_role("option", name=APP)).to_be_visible()
     expect(page.get_by_role("dialog").get_by_role("group", name="Actions")).to_have_count(0)
     assert list_denials(node, name) == []
