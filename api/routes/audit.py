@@ -115,7 +115,7 @@ async def export_audit_records(context: ContextDep, filter: _FilterDep) -> Strea
     """Stream the matching records as JSON Lines, oldest first. Only an export of all records can be verified."""
     # Before the response starts, an unavailable database can still be reported as an error.
     pages = context.audit.read_pages(filter)
-    first = await anext(pages, [])
+    first: list[AuditRecord] = await anext(pages, [])
 
     async def generate_lines() -> AsyncIterator[str]:
         page = first
