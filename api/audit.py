@@ -24,7 +24,7 @@ log = structlog.get_logger("api")
 
 @dataclass
 class RequestAudit:
-    """What is known about one request. It is recorded if it is a change or is denied.
+    """The facts about one request, which are recorded if it is a change or is denied.
 
     Attributes:
         error: The code of the error that the request ended with.

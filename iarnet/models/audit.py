@@ -21,7 +21,7 @@ _HASH_EXAMPLE = "5f70bf18a086007016e948b04aed3b82103a36bea41755b6cddfaf10ace3c6e
 
 
 class AuditEntry(Value):
-    """Who did what, before it is added to the chain.
+    """An action and its outcome, before it is added to the chain.
 
     `source` is the client's IP address, and is empty for what a node does by itself. `project` is empty for what
     concerns the whole node. `details` holds identifiers, amounts and error codes, never a value that a user has set.
