@@ -4,6 +4,7 @@ import asyncio
 from collections.abc import Callable
 from types import SimpleNamespace
 from typing import Any, cast
+from unittest.mock import AsyncMock
 
 from temporalio.testing import ActivityEnvironment
 
@@ -57,7 +58,10 @@ def build_activities(
     async def save_build_log(app: str, component: str, image: str, lines: tuple[str, ...]) -> None:
         save(lines)
 
-    store: Any = SimpleNamespace(events=SimpleNamespace(save_build_log=save_build_log))
+    projects = SimpleNamespace(
+        find_project=AsyncMock(return_value="default"), list_projects=AsyncMock(return_value=[])
+    )
+    store: Any = SimpleNamespace(events=SimpleNamespace(save_build_log=save_build_log), projects=projects)
     return BuildActivities(store, builder, EncryptedSecretStore(MemoryCiphertextStore(), b"k" * 32))
 
 
