@@ -1,5 +1,6 @@
 """SQL storage of firewall rules and their states."""
 
+from itertools import chain
 from zlib import crc32
 
 from sqlalchemy import Connection, select
@@ -88,7 +89,7 @@ def _select_access_port(connection: Connection, rule: FirewallRule) -> int:
     """Return a port that the source does not use yet. A rule that is added again usually gets its former port."""
     taken = {each.access_port for each in select_rows(connection, _RULES, source_app=rule.source_app).scalars()}
     first = crc32(f"{rule.app}/{rule.id}".encode()) % len(ACCESS_PORTS)
-    for port in (*ACCESS_PORTS[first:], *ACCESS_PORTS[:first]):
+    for port in chain(ACCESS_PORTS[first:], ACCESS_PORTS[:first]):
         if port not in taken:
             return port
     message = f"{rule.source_app} is the source of {len(ACCESS_PORTS)} rules, which is the limit."

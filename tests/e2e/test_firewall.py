@@ -23,9 +23,10 @@ from cluster.hosts import run_program
 from iarnet.providers.docker.gateway_container import DEFAULT_BASE_IMAGE
 from tests.contract.docker_engine import IMAGE
 from tests.e2e.busybox import application, server, worker
-from tests.e2e.cluster import ClusterNode, create_cluster, start_network
+from tests.e2e.cluster import ClusterNode, create_cluster, start_network, wait_for_statuses
 from tests.e2e.harness import until
 from tests.e2e.hosts import Host
+from tests.e2e.test_remote_provider import list_providers
 
 pytestmark = [pytest.mark.e2e, pytest.mark.slow]
 
@@ -91,8 +92,18 @@ def sites(tmp_path_factory: pytest.TempPathFactory, docker_url: str) -> Iterator
         start_network(hub, hidden)
         engine.wait_until_up()
         hub.ok("providers", "add", "box", f"tcp://{box.ip}:2375", "--config-value", "insecure=true")
-        until(lambda: "hidden" in hub.ok("providers").out, "the peer's provider is listed")
         yield Sites(hub, hidden, engine, office, cluster.internet.add_host())
+
+
+@pytest.fixture(autouse=True)
+def _wait_for_providers(sites: Sites) -> None:
+    """Wait until the peer has dialed the hub, which the previous test may have restarted."""
+
+    def list_active() -> set[str]:
+        return {id for id, state in list_providers(sites.hub).items() if state["status"] == "active"}
+
+    wait_for_statuses(sites.hub, {"hidden": "alive"})
+    until(lambda: list_active() == {"local-docker", "hidden", "box"}, "all providers are active")
 
 
 def place(provider: str) -> dict[str, str]:
@@ -134,7 +145,7 @@ def find_container(engine: Engine, app: str, component: str) -> str:
 
 def can_fetch(engine: Engine, app: str, component: str, address: str) -> bool:
     """Return whether an instance gets the response `ok` from an address."""
-    script = f'wget -T {BLOCKED_TIMEOUT_S} -qO- "$0" 2>&1; true'
+    script = f'timeout {BLOCKED_TIMEOUT_S} wget -qO- "$0" 2>&1; true'
     container = until(lambda: find_container(engine, app, component), f"{component} runs")
     return engine.docker("exec", container, "sh", "-c", script, f"http://{address}").strip() == "ok"
 
@@ -193,7 +204,6 @@ def test_denied_egress_leaves_components_and_published_ports(sites: Sites, tmp_p
     hub, engine, app = sites.hub, sites.get_engine(provider), f"sealed-{provider}"
     components = server(**place(provider)), worker("client", **place(provider)), build_echo(provider)
     hub.ok("deploy", application(tmp_path / app, *components).url, "--name", app)
-    addresses = find_addresses(hub, app)
     outside = [
         f"{host}:{SERVICE_PORT}" for host in (sites.office.ip, engine.host.ip, "gateway.iarnet.internal", "web")
     ]
@@ -202,6 +212,8 @@ def test_denied_egress_leaves_components_and_published_ports(sites: Sites, tmp_p
         return [address for address in outside if can_fetch(engine, app, "client", address)]
 
     def assert_sealed() -> None:
+        until(lambda: len(find_addresses(hub, app)) == 2, "both ports are published")
+        addresses = find_addresses(hub, app)
         until(lambda: can_fetch(engine, app, "client", "web:8080"), "the component is reached")
         until(lambda: fetch_status(sites.stranger, addresses["web"]) == 200, "the published port answers")
         until(lambda: is_echoed(sites.stranger, addresses["echo"]), "the published UDP port answers")

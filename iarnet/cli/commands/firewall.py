@@ -34,7 +34,10 @@ def allow_app(
     source: Annotated[str, typer.Option("--from", metavar="APP", help="The application that may connect.")],
     port: _PortOption = None,
 ) -> None:
-    """Let another application reach a component's port, and print the address to connect to."""
+    """Let another application reach a component's port.
+
+    Prints the address to which that application connects.
+    """
     body = {"kind": "allow-app", "source_app": validate_app_name(source), "component": component, "port": port}
     _add_rule(get_session(ctx), app, body)
 
@@ -57,7 +60,7 @@ def restrict_sources(
 
 
 def deny_egress(ctx: typer.Context, app: AppArgument) -> None:
-    """Keep an application from connecting to outside addresses and to the host."""
+    """Block connections to outside addresses and to the host."""
     _add_rule(get_session(ctx), app, {"kind": "deny-egress"})
 
 

@@ -91,7 +91,7 @@ class BandwidthLimiter:
         # A token bucket shapes only what its interface sends, so the host's end limits what the container receives.
         outgoing = NetlinkChange(purpose, _INTERFACE, requests, result_file=f"/sys/class/net/{_INTERFACE}/iflink")
         host_index = int(await self._netlink.apply_in_container(helper, outgoing, container["Id"]))
-        incoming = NetlinkChange(purpose, bridge_name(network["NetworkID"]), requests, index=host_index)
+        incoming = NetlinkChange(purpose, bridge_name(network["NetworkID"]), requests, target_index=host_index)
         await self._netlink.apply_on_host(helper, incoming)
 
     async def _is_still_running(self, id: str, started_at: str) -> bool:

@@ -35,14 +35,14 @@ class NetlinkChange(NamedTuple):
         purpose: Completes "Cannot" in an error message.
         interface: A name that exists only in the intended network namespace. On a host, that is a bridge.
         requests: Sent in order, until one is refused.
-        index: The index that the requests refer to, if not that of `interface`.
+        target_index: The index that the requests refer to, if not that of `interface`.
         result_file: A file in `/proc` or `/sys` whose content in that namespace is returned.
     """
 
     purpose: str
     interface: str
     requests: Sequence[NetlinkRequest] = ()
-    index: int = 0
+    target_index: int = 0
     result_file: str = os.devnull
 
 
@@ -125,7 +125,15 @@ class NetlinkClient:
         requests = [f"{each.before.hex()}:{each.after.hex()}" for each in change.requests]
         return {
             "Image": self._image,
-            "Entrypoint": ["perl", "-e", _SCRIPT, change.interface, str(change.index), change.result_file, *requests],
+            "Entrypoint": [
+                "perl",
+                "-e",
+                _SCRIPT,
+                change.interface,
+                str(change.target_index),
+                change.result_file,
+                *requests,
+            ],
             "Cmd": [],
             "User": "0",
             "Labels": {OWNER_LABEL: self._owner},
@@ -147,7 +155,7 @@ def _try_apply(change: NetlinkChange) -> str | None:
         own_index = socket.if_nametoindex(change.interface)
         with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, socket.NETLINK_ROUTE) as netlink:
             for request in change.requests:
-                netlink.send(request.before + _INTEGER.pack(change.index or own_index) + request.after)
+                netlink.send(request.before + _INTEGER.pack(change.target_index or own_index) + request.after)
                 if _INTEGER.unpack_from(netlink.recv(4096), _HEADER.size)[0]:
                     return None
         return Path(change.result_file).read_text()
