@@ -19,7 +19,7 @@ import psutil
 import pytest
 
 from cluster.engines import Engine, create_engine, ensure_template
-from cluster.hosts import run_program
+from cluster.hosts import ClusterError, run_program
 from iarnet.providers.docker.gateway_container import DEFAULT_BASE_IMAGE
 from tests.contract.docker_engine import IMAGE
 from tests.e2e.busybox import application, server, worker
@@ -284,9 +284,13 @@ def test_only_the_allowed_application_reaches_a_port(sites: Sites, tmp_path: Pat
 def read_token_buckets(engine: Engine, container: str) -> list[Any]:
     """Return the token buckets in a container and on its host, with their counters."""
     show = ("tc", "-statistics", "-json", "qdisc", "show")
-    pid = engine.docker("inspect", "--format={{.State.Pid}}", container).strip()
-    listings = run_program("nsenter", f"--net=/proc/{pid}/ns/net", *show), engine.host.run(*show)
-    return [qdisc for listing in listings for qdisc in json.loads(listing) if qdisc["kind"] == "tbf"]
+    # The engine has its own PID namespace, so the process ID that it reports means nothing here.
+    for process in Path("/proc").glob("[0-9]*"):
+        with suppress(OSError, ClusterError):  # the process has exited
+            if container in (process / "cgroup").read_text():
+                listings = run_program("nsenter", f"--net={process}/ns/net", *show), engine.host.run(*show)
+                return [qdisc for listing in listings for qdisc in json.loads(listing) if qdisc["kind"] == "tbf"]
+    return []
 
 
 def is_limited(engine: Engine, container: str) -> bool:
