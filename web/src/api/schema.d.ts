@@ -2412,7 +2412,7 @@ export interface paths {
         };
         /**
          * List the sign-in methods
-         * @description Return what a sign-in page should offer. No token is required.
+         * @description Return the methods that a sign-in page should offer. No token is required.
          */
         get: operations["listSignInMethods"];
         put?: never;
@@ -2532,7 +2532,7 @@ export interface paths {
         };
         /**
          * Show the caller and its permissions
-         * @description Return who the token identifies, and what it may do now. It needs no role.
+         * @description Return the principal that the token identifies, with its current permissions. It needs no role.
          */
         get: operations["getCaller"];
         put?: never;
@@ -9656,7 +9656,7 @@ export interface components {
         };
         /**
          * FirewallRuleSpec
-         * @description What a rule does.
+         * @description The kind and the subject of a firewall rule.
          *
          *     - `allow-app` lets the application `source_app` reach `port` of `component`.
          *     - `restrict-sources` admits only clients in `sources` to published ports and domains: to those of `port` of
@@ -12116,7 +12116,7 @@ export interface components {
         };
         /**
          * ProjectPatch
-         * @description What a project is for.
+         * @description The new description of a project.
          */
         ProjectPatch: {
             /**
@@ -12262,8 +12262,8 @@ export interface components {
          *         gateway: A gateway serves its instances. Requires `app_networks` and `publish_ports`.
          *         native_services: It implements `NativeServices`: the platform's own services carry its traffic.
          *         tunnels: Its gateway exchanges traffic with those of other providers, so an application can span them.
-         *         firewall: The kinds of firewall rule that it enforces. Without `native_services`, `allow-app` means that it
-         *             implements `NetworkLookup`, and `deny-egress` that it implements `EgressControl`.
+         *         firewall: The kinds of firewall rule that it enforces. Without `native_services`, it then implements
+         *             `NetworkLookup` and, for `deny-egress`, `EgressControl`.
          *         self_healing: The platform probes and restarts instances by itself; see `Instance.is_restarting`.
          *         builds: It belongs to a peer that builds images for other members; see `PeerBuilds`.
          *         host_port_range: The first and last host port that may be published, if a peer's owner sets them.
@@ -12946,7 +12946,7 @@ export interface components {
         };
         /**
          * QuotaAmounts
-         * @description What counts against the limits of a `Quota`, in the same units.
+         * @description The amounts that count against the limits of a `Quota`, in the same units.
          */
         QuotaAmounts: {
             /**
@@ -13871,15 +13871,22 @@ export interface components {
         };
         /**
          * RoleView
-         * @description What a role grants when it is bound in one project, and when it is bound in all.
+         * @description The actions that a role grants when it is bound in one project, and when it is bound in all.
          */
         RoleView: {
             /**
              * Name
+             * @example viewer
              * @enum {string}
              */
             name: "viewer" | "deployer" | "operator" | "administrator";
-            /** Project Actions */
+            /**
+             * Project Actions
+             * @example [
+             *       "app.read",
+             *       "logs.read"
+             *     ]
+             */
             project_actions: ("account.manage" | "account.read" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.exec" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.impersonate" | "node.manage_secrets" | "node.read" | "node.read_files" | "node.read_logs" | "payload.decode" | "payload.encode" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
             /** All Projects Actions */
             all_projects_actions: ("account.manage" | "account.read" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.exec" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.impersonate" | "node.manage_secrets" | "node.read" | "node.read_files" | "node.read_logs" | "payload.decode" | "payload.encode" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
