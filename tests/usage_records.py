@@ -11,6 +11,7 @@ from iarnet.models.provider import ProviderHealth, ProviderInfo, ProviderState
 from iarnet.models.resources import Capacity, Resources
 from iarnet.models.scheduler import ProviderAttributes
 from iarnet.models.sharing import PeerLease, Scope
+from iarnet.models.usage import InstanceReading, Usage, UsageReport
 from iarnet.store.base import Store
 
 HOUR = 3600
@@ -68,3 +69,13 @@ async def report(
 
 async def sum_cost(store: Store, now: datetime, start: datetime | None = None) -> Decimal:
     return (await report(store, now, start=start)).total.cost
+
+
+async def record_history(
+    store: Store, now: datetime, app: str, component: str, hours: int, usage: Usage, replica: int = 0
+) -> None:
+    """Store constant usage of one replica for the hours before now."""
+    reading = InstanceReading(name=component, app=app, component=component, replica=replica, usage=usage)
+    await store.usage.record(
+        UsageReport(kind="provider", source="history", time=now, over_s=hours * HOUR, instances=(reading,))
+    )

@@ -111,7 +111,7 @@ async def test_resizes_and_price_changes_apply_from_then_on(priced: SqlStore, cl
     for _ in range(2):
         await save_provider(priced, clock.now, core_price=10)
         clock.advance(HOUR)
-    await save_provider(priced, clock.now - timedelta(hours=1, seconds=1), core_price=10)
+    await save_provider(priced, clock.now - timedelta(hours=1, seconds=1), core_price=99)  # outdated
     await assert_cost(priced, clock, 1 + 3 + 30 + 30)
     assert (await report(priced, clock.now)).total.core_hours == 10
 
