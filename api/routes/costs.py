@@ -98,7 +98,7 @@ async def list_owner_usage_records(
     peer: Annotated[PlainText | None, Query(description="A peer's name or ID.")] = None,
     limit: LimitQuery = 100,
 ) -> OwnerUsageRecordList:
-    """Return what this node has metered for its borrowers, and its copies of what owners have metered for it."""
+    """Return this node's records of its borrowers' work, and its copies of owners' records of its own work."""
     records = await context.store.costs.list_peer_records(selection, peer, limit + 1)
     return OwnerUsageRecordList(records=[*map(describe_record, records[:limit])], is_truncated=len(records) > limit)
 

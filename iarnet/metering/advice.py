@@ -31,7 +31,7 @@ _STEPS = {"cpu_millis": 50, "memory_bytes": 32 * MIB}
 
 
 class ComponentEvidence(Value):
-    """What each replica of a component reserves, and the highest mean that any replica has used.
+    """The reservation of each replica of a component, and the highest mean that any replica has used.
 
     Means are over five minutes for the last day, and over an hour before that. Null means not measured.
 
@@ -202,7 +202,7 @@ def _advise_resize(
 def _estimate_saving(
     records: Iterable[InstanceRecord], kept: Resources, prices: Mapping[str, ProviderAttributes]
 ) -> CostAmounts:
-    """Return what a month of the instances' CPU and memory above `kept` costs."""
+    """Return the monthly cost of the instances' CPU and memory above `kept`."""
     saving = Consumption()
     for record in records:
         freed, price = record.resources.minus(kept), prices.get(record.instance.provider_id, ProviderAttributes())

@@ -55,7 +55,7 @@ class CostAmounts(Value):
 
 
 class CostSubject(Value):
-    """What usage is attributed to. A field is null if it does not apply, or the grouping does not tell it apart.
+    """The subject of some usage. A field is null if it does not apply, or the grouping does not tell it apart.
 
     Attributes:
         project: `NAME (deleted)` for a project that no longer exists.

@@ -84,7 +84,7 @@ class Consumption(NamedTuple):
 
 
 class CostKey(NamedTuple):
-    """What usage is attributed to. A field is empty if the grouping does not tell it apart."""
+    """The subject of some usage. A field is empty if the grouping does not tell it apart."""
 
     project: str = ""
     kind: str = ""

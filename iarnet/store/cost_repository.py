@@ -20,7 +20,7 @@ class CostRepository(Protocol):
         """Sum the records that were fetched from owners, as `sum_usage` does."""
 
     async def get_monthly_spend(self, project: str) -> Decimal:
-        """Return what a project's leases have cost in the current calendar month (UTC)."""
+        """Return the cost of a project's leases in the current calendar month (UTC)."""
 
     async def list_peer_records(self, selection: UsageFilter, peer: str | None, limit: int) -> Sequence[PeerRecord]:
         """Return owners' records, both lent and fetched ones, newest first. `peer` is an ID or a name."""

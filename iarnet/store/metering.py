@@ -110,7 +110,7 @@ def apply_borrower(connection: Connection, lease: PeerLease, now: datetime) -> N
 
 
 def sum_monthly_spend(connection: Connection, project: str, now: datetime) -> Decimal:
-    """Return what a project's leases have cost in the current calendar month (UTC), up to now.
+    """Return the cost of a project's leases in the current calendar month (UTC), up to now.
 
     It reads one row and the project's open records in the caller's transaction, however long the history is.
 
