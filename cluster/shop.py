@@ -7,6 +7,7 @@ from pathlib import Path
 
 from cluster.hosts import ClusterError, run_program
 from iarnet.config.settings import load_settings
+from iarnet.docker_engine.registries import allow_any_pull
 from iarnet.models.image import BuildRequest
 from iarnet.models.source import GitSource
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
@@ -39,7 +40,7 @@ async def build_images(
         settings = load_settings(None, environment, flags, cwd=Path(directory)).settings
         no_secrets = EncryptedSecretStore(MemoryCiphertextStore(), secrets.token_bytes(32))
         sources = create_source_store(settings, no_secrets, Path(directory) / "sources")
-        builder = create_builder(settings, sources, no_secrets, utc_now, docker_url)
+        builder = create_builder(settings, sources, no_secrets, utc_now, docker_url, check_pull=allow_any_pull)
         git = GitSource(url=repository.as_uri())
         snapshot = await sources.fetch(APP, git, await sources.resolve(git))
         tree = await sources.tree(APP, snapshot.tree)

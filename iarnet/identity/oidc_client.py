@@ -102,11 +102,12 @@ class OidcClient:
     async def _send(self, method: str, url: str, **options: Any) -> "httpx.Response":
         import httpx
 
-        tls = self._tls = self._tls or await asyncio.to_thread(self._create_tls_context)
+        if self._tls is None:
+            self._tls = await asyncio.to_thread(self._create_tls_context)
         # Plain HTTP is allowed only on loopback, so it must not go through a proxy.
         trust_env = url.startswith("https:")
         try:
-            async with httpx.AsyncClient(timeout=_TIMEOUT_S, verify=tls, trust_env=trust_env) as client:
+            async with httpx.AsyncClient(timeout=_TIMEOUT_S, verify=self._tls, trust_env=trust_env) as client:
                 return await client.request(method, url, **options)
         except (httpx.HTTPError, httpx.InvalidURL) as error:
             raise _provider_error(f"the request to {url} ended with {type(error).__name__}") from error

@@ -107,7 +107,9 @@ class SqlQuotaRepository:
         await self._database.write_serializable(work)
 
 
-def _read_holdings(connection: Connection, rows: Sequence[Row[Any]], now: datetime) -> list[ProjectHoldings]:
+def _read_holdings(
+    connection: Connection, rows: Sequence[Row[Any, Any, Any]], now: datetime
+) -> list[ProjectHoldings]:
     found, unreachable = [], read_unreachable(connection) if rows else set()
     for project, stored, exceeded_since in rows:
         quota, leases = stored or Quota(), read_project_leases(connection, project, now)

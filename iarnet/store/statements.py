@@ -14,7 +14,7 @@ from iarnet.store.database import DIALECT_INSERT_OPTION
 
 def select_rows(
     connection: Connection, query: Select[Any], parameters: Mapping[str, Any] | None = None, /, **columns: Any
-) -> Result[Any]:
+) -> Result[*tuple[Any, ...]]:
     """Execute `query` with its `parameters`, filtered by equality on `columns`. None matches any value."""
     filters = _without_none(columns)
     return connection.execute(_build_select(query, *filters), {**(parameters or {}), **filters})

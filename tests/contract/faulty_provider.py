@@ -3,12 +3,11 @@
 from collections.abc import Awaitable, Callable
 from typing import Any, Literal, TypeVar
 
-from iarnet.models.project import DEFAULT_PROJECT
-
 from iarnet.errors import Conflict, ProviderError, ProviderUnavailable
 from iarnet.models.component import HealthCheck
 from iarnet.models.edge import DependencyCondition
 from iarnet.models.instance import Instance, InstanceSpec, ProbeResult
+from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.providers.base import ImageSource
 from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.providers.readiness import poll_until_ready

@@ -13,12 +13,12 @@ from pathlib import Path
 
 import httpx
 import pytest
-from iarnet.models.project import DEFAULT_PROJECT
 
 from activities.planning import PlanningActivities
 from activities.prepare.host_ports import HostPortAllocator
 from iarnet.builds.docker import DockerBuilder
 from iarnet.errors import InsufficientCapacity
+from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.providers.base import ImageSource
 from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.runtime.ssrf_guard import NO_PRIVATE_HOSTS, HostAllowlist

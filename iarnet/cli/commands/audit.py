@@ -1,7 +1,7 @@
 """The `audit` commands."""
 
 import sys
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any
@@ -102,7 +102,12 @@ def verify_records(
         session.output.print_note(f"The checkpoint covers only the first {expected.sequence}.", style="yellow")
 
 
-COMMANDS = {"ls": list_records, "export": export_records, "checkpoint": print_checkpoint, "verify": verify_records}
+COMMANDS: dict[str, Callable[..., None]] = {
+    "ls": list_records,
+    "export": export_records,
+    "checkpoint": print_checkpoint,
+    "verify": verify_records,
+}
 
 
 def _parse_period(since: str | None, until: str | None) -> dict[str, str]:

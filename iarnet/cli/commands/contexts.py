@@ -1,5 +1,6 @@
 """The `context` commands. Their model is imported lazily, because most commands need no context."""
 
+from collections.abc import Callable
 from typing import Annotated
 
 import typer
@@ -87,4 +88,9 @@ def remove_context(ctx: typer.Context, name: _NameArgument) -> None:
     session.output.print_result({"name": name, "removed": True}, f"Deleted the context {name}.{note}")
 
 
-COMMANDS = {"ls": list_contexts, "use": use_context, "set": set_context, "rm": remove_context}
+COMMANDS: dict[str, Callable[..., None]] = {
+    "ls": list_contexts,
+    "use": use_context,
+    "set": set_context,
+    "rm": remove_context,
+}

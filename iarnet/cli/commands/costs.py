@@ -2,7 +2,7 @@
 
 import shlex
 import sys
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from datetime import UTC, datetime, timedelta
 from decimal import Decimal
 from typing import Annotated, Any
@@ -145,7 +145,12 @@ def show_advice(ctx: typer.Context) -> None:
     return None
 
 
-COMMANDS = {"ls": show_costs, "export": export_costs, "records": list_records, "advice": show_advice}
+COMMANDS: dict[str, Callable[..., None]] = {
+    "ls": show_costs,
+    "export": export_costs,
+    "records": list_records,
+    "advice": show_advice,
+}
 
 
 def _require_grouping(by: str) -> str:

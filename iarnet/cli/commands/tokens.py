@@ -1,5 +1,6 @@
 """The `tokens` commands: API tokens, and the key that signs access tokens."""
 
+from collections.abc import Callable
 from typing import Annotated, Any
 
 import typer
@@ -87,7 +88,12 @@ def rotate_key(
     session.output.print_result(key, f"The signing key is now {key['id']}. Earlier keys {earlier}.")
 
 
-COMMANDS = {"ls": list_tokens, "create": create_token, "revoke": revoke_token, "rotate-key": rotate_key}
+COMMANDS: dict[str, Callable[..., None]] = {
+    "ls": list_tokens,
+    "create": create_token,
+    "revoke": revoke_token,
+    "rotate-key": rotate_key,
+}
 
 
 def _format_token(token: dict[str, Any]) -> tuple[str, ...]:

@@ -1,6 +1,7 @@
 """The `users` commands. Passwords are read from a prompt or standard input, because others can see arguments."""
 
 import sys
+from collections.abc import Callable
 from typing import Annotated, Any
 
 import typer
@@ -110,7 +111,7 @@ def remove_user(ctx: typer.Context, name: _UserArgument, yes: YesOption = False)
     session.output.print_result({"name": name, "removed": True}, f"Removed {name}.{note}")
 
 
-COMMANDS = {
+COMMANDS: dict[str, Callable[..., None]] = {
     "ls": list_users,
     "add": add_user,
     "passwd": set_password,

@@ -3450,7 +3450,7 @@ export interface paths {
         };
         /**
          * List the usage records of peer leases
-         * @description Return what this node has metered for its borrowers, and its copies of what owners have metered for it.
+         * @description Return this node's records of its borrowers' work, and its copies of owners' records of its own work.
          */
         get: operations["listOwnerUsageRecords"];
         put?: never;
@@ -7312,7 +7312,7 @@ export interface components {
         };
         /**
          * ComponentEvidence
-         * @description What each replica of a component reserves, and the highest mean that any replica has used.
+         * @description The reservation of each replica of a component, and the highest mean that any replica has used.
          *
          *     Means are over five minutes for the last day, and over an hour before that. Null means not measured.
          *
