@@ -27,7 +27,7 @@ from iarnet.models.reconciliation import (
     DriftAction,
     DriftFinding,
     DriftOutcome,
-    ManagedResource,
+    ManagedObject,
     ProviderDriftReport,
     ReconcilePassInput,
     ReconcileRequest,
@@ -76,7 +76,7 @@ class _PassState:
     provider: Provider
     request: ReconcilePassInput
     stored: StoreSnapshot
-    resources: dict[str, ManagedResource]
+    resources: dict[str, ManagedObject]
     foreign_apps: frozenset[str]
 
 

@@ -11,7 +11,7 @@ from iarnet.models.project import DEFAULT_PROJECT
 ManagedResourceKind = Literal["instance", "network", "volume", "gateway"]
 
 
-class ManagedResource(Value):
+class ManagedObject(Value):
     """A resource on a provider that carries an installation's owner label.
 
     Attributes:

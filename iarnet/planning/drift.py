@@ -12,7 +12,7 @@ from functools import cached_property
 from iarnet.models.app import App
 from iarnet.models.instance import Instance
 from iarnet.models.lease import HostPort, Lease
-from iarnet.models.reconciliation import DriftFinding, ManagedResource
+from iarnet.models.reconciliation import DriftFinding, ManagedObject
 from iarnet.models.traffic import Endpoint, Service
 from iarnet.planning.failover import has_successor
 
@@ -99,7 +99,7 @@ class StoreSnapshot:
 
 
 def detect_drift(
-    stored: StoreSnapshot, resources: Sequence[ManagedResource], *, remove_volumes: bool = False
+    stored: StoreSnapshot, resources: Sequence[ManagedObject], *, remove_volumes: bool = False
 ) -> tuple[DriftFinding, ...]:
     """Return the findings in the order in which to correct them.
 
@@ -121,7 +121,7 @@ def _unsettled_finding(stored: StoreSnapshot, app: str) -> DriftFinding:
 
 
 def _all_findings(
-    stored: StoreSnapshot, resources: Sequence[ManagedResource], remove_volumes: bool
+    stored: StoreSnapshot, resources: Sequence[ManagedObject], remove_volumes: bool
 ) -> Iterator[DriftFinding]:
     instances = [b for b in resources if b.kind == "instance"]
     # Traffic comes first, so that an instance is drained before it is removed.
@@ -136,7 +136,7 @@ def _all_findings(
     yield from _secret_findings(stored)
 
 
-def _instance_findings(stored: StoreSnapshot, resources: Iterable[ManagedResource]) -> Iterator[DriftFinding]:
+def _instance_findings(stored: StoreSnapshot, resources: Iterable[ManagedObject]) -> Iterator[DriftFinding]:
     for resource in resources:
         instance = resource.instance
         if instance is None or _is_recorded_elsewhere(stored, instance):
@@ -153,7 +153,7 @@ def _instance_findings(stored: StoreSnapshot, resources: Iterable[ManagedResourc
             )
 
 
-def _is_sole_unrecorded(stored: StoreSnapshot, resource: ManagedResource, instance: Instance) -> bool:
+def _is_sole_unrecorded(stored: StoreSnapshot, resource: ManagedObject, instance: Instance) -> bool:
     """Check whether an unrecorded instance is the only one for its replica.
 
     Its record was deleted when the provider was considered lost. A change adopts it, or removes it if it is not
@@ -163,7 +163,7 @@ def _is_sole_unrecorded(stored: StoreSnapshot, resource: ManagedResource, instan
     return is_only_replica and stored.should_run(resource.app) and not resource.misnamed
 
 
-def _removal_reason(stored: StoreSnapshot, resource: ManagedResource, instance: Instance) -> str:
+def _removal_reason(stored: StoreSnapshot, resource: ManagedObject, instance: Instance) -> str:
     """Return why the instance should be removed, or "" if it should stay."""
     row = stored.local_rows.get(resource.name)
     if resource.app not in stored.apps:
@@ -246,7 +246,7 @@ def _unused_listener_reason(stored: StoreSnapshot, app: str) -> str:
     return f"{app} runs on another provider" if app in stored.apps_with_rows else ""
 
 
-def _network_findings(stored: StoreSnapshot, resources: Sequence[ManagedResource]) -> Iterator[DriftFinding]:
+def _network_findings(stored: StoreSnapshot, resources: Sequence[ManagedObject]) -> Iterator[DriftFinding]:
     used = {b.app for b in resources if b.kind == "instance"} | {s.app for s in stored.services} | stored.apps_here
     for network in (b for b in resources if b.kind == "network"):
         if network.app not in stored.apps:
@@ -258,7 +258,7 @@ def _network_findings(stored: StoreSnapshot, resources: Sequence[ManagedResource
 
 
 def _volume_findings(
-    stored: StoreSnapshot, resources: Sequence[ManagedResource], remove: bool
+    stored: StoreSnapshot, resources: Sequence[ManagedObject], remove: bool
 ) -> Iterator[DriftFinding]:
     """Yield findings for the volumes of deleted applications. They are removed only on request."""
     for volume in (b for b in resources if b.kind == "volume"):
@@ -268,7 +268,7 @@ def _volume_findings(
             )
 
 
-def _gateway_findings(stored: StoreSnapshot, resources: Sequence[ManagedResource]) -> Iterator[DriftFinding]:
+def _gateway_findings(stored: StoreSnapshot, resources: Sequence[ManagedObject]) -> Iterator[DriftFinding]:
     for gateway in (b for b in resources if b.kind == "gateway"):
         if gateway.name not in stored.providers:
             yield _resource_finding(gateway, "remove", f"provider {gateway.name} is no longer registered")
@@ -295,7 +295,7 @@ def _secret_findings(stored: StoreSnapshot) -> Iterator[DriftFinding]:
         yield _finding("secret", app, app, "forget", f"{app} was deleted and has no volumes left")
 
 
-def _resource_finding(resource: ManagedResource, action: str, reason: str) -> DriftFinding:
+def _resource_finding(resource: ManagedObject, action: str, reason: str) -> DriftFinding:
     return _finding(resource.kind, resource.name, resource.app, action, reason, resource.id)
 
 

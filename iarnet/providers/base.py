@@ -26,7 +26,7 @@ from iarnet.models.instance import (
 )
 from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.models.provider import ProviderEvent, ProviderHealth, ProviderInfo, ProviderRegistration, UsageSample
-from iarnet.models.reconciliation import ManagedResource
+from iarnet.models.reconciliation import ManagedObject
 from iarnet.models.registry import ImageDescription, RegistryCredential
 from iarnet.models.resources import Capacity
 from iarnet.models.sharing import ImagePolicy
@@ -265,11 +265,11 @@ class Provider(Protocol):
         """Remove the application's network, its gateway addresses and the given volumes (`{component}/{volume}`)."""
         ...
 
-    async def list_managed_objects(self, owner: str) -> list[ManagedResource]:
+    async def list_managed_objects(self, owner: str) -> list[ManagedObject]:
         """List every resource that has the owner's label, regardless of its name."""
         ...
 
-    async def remove_managed_object(self, resource: ManagedResource, epoch: int) -> None:
+    async def remove_managed_object(self, resource: ManagedObject, epoch: int) -> None:
         """Stop and remove one managed resource by its ID, if it exists.
 
         Raises:
@@ -280,7 +280,7 @@ class Provider(Protocol):
         ...
 
     async def measure_volumes(self, owner: str) -> dict[str, int]:
-        """Return the size in bytes of the owner's volumes, by `ManagedResource.id`. Unknown sizes are omitted."""
+        """Return the size in bytes of the owner's volumes, by `ManagedObject.id`. Unknown sizes are omitted."""
         ...
 
     async def stop(self, name: str) -> bool:

@@ -11,7 +11,7 @@ from iarnet.models.firewall import EgressPolicy
 from iarnet.models.instance import Instance, InstanceSpec, ListeningSocket, LogLine, LogQuery, ProbeResult
 from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.models.provider import ProviderEvent, ProviderHealth, UsageSample
-from iarnet.models.reconciliation import ManagedResource
+from iarnet.models.reconciliation import ManagedObject
 from iarnet.models.resources import Capacity
 from iarnet.models.traffic import AppNetwork
 from iarnet.providers.base import ByteStream, ContainerProvider, ExecSession, ImageSource
@@ -77,11 +77,11 @@ class ControlledProvider:
         """Remove an application's network and the given volumes."""
         await self._provider.release(self._require_app(app), epoch, volumes)
 
-    async def list_managed_objects(self, owner: str) -> list[ManagedResource]:
+    async def list_managed_objects(self, owner: str) -> list[ManagedObject]:
         """List the objects of the caller's applications."""
         return [each for each in await self._provider.list_managed_objects(owner) if self._controls(each.app)]
 
-    async def remove_managed_object(self, resource: ManagedResource, epoch: int) -> None:
+    async def remove_managed_object(self, resource: ManagedObject, epoch: int) -> None:
         """Remove an object of the caller's applications. The application that the caller names is ignored."""
         objects = await self.list_managed_objects("")
         if any((each.kind, each.id) == (resource.kind, resource.id) for each in objects):

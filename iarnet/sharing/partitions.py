@@ -7,7 +7,7 @@ from weakref import WeakValueDictionary
 from iarnet.errors import NotFound
 from iarnet.models.peer_workloads import MAX_EPOCH
 from iarnet.models.provider import UsageSample
-from iarnet.models.reconciliation import ManagedResource
+from iarnet.models.reconciliation import ManagedObject
 from iarnet.models.resources import Resources
 from iarnet.models.sharing import Scope, SharingPolicy
 from iarnet.providers.base import Provider, ProviderPartition, Providers, Shareable
@@ -60,7 +60,7 @@ class Partition:
         """Remove an instance on the owner's authority, whatever its epoch."""
         await self.provider.remove(name, await self.provider.get_newest_epoch(app))
 
-    async def remove_object(self, resource: ManagedResource) -> None:
+    async def remove_object(self, resource: ManagedObject) -> None:
         """Remove an object on the owner's authority."""
         await self.provider.remove_managed_object(resource, await self.provider.get_newest_epoch(resource.app))
 
@@ -71,7 +71,7 @@ class Partition:
         await asyncio.gather(*(self.provider.remove(each.name, epoch) for each in instances))
         await self.provider.release(app, epoch)
 
-    async def list_objects(self, app: str, kind: str) -> list[ManagedResource]:
+    async def list_objects(self, app: str, kind: str) -> list[ManagedObject]:
         """List an application's objects of one kind."""
         objects = await self.provider.list_managed_objects(self.owner)
         return [each for each in objects if (each.app, each.kind) == (app, kind)]

@@ -27,7 +27,7 @@ from iarnet.models.peer_workloads import (
 )
 from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.models.provider import ProviderEvent, ProviderHealth, UsageSample
-from iarnet.models.reconciliation import ManagedResource
+from iarnet.models.reconciliation import ManagedObject
 from iarnet.models.resources import Capacity, Resources
 from iarnet.models.sharing import CAPACITY_WAIT_S, PeerLease, Scope, split_remote_id
 from iarnet.models.traffic import AppNetwork
@@ -368,11 +368,11 @@ class ScopedProvider:
             await self._provider.release(app, epoch, volumes)
         await self._leases.release_if_unused(self._scope.scope.derive_lease_id(app))
 
-    async def list_managed_objects(self, owner: str) -> list[ManagedResource]:
+    async def list_managed_objects(self, owner: str) -> list[ManagedObject]:
         """List the scope's objects."""
         return await self._provider.list_managed_objects(self._owner)
 
-    async def remove_managed_object(self, resource: ManagedResource, epoch: int) -> None:
+    async def remove_managed_object(self, resource: ManagedObject, epoch: int) -> None:
         """Remove one of the scope's objects. For the borrower, no other object exists."""
         objects = await self.list_managed_objects(self._owner)
         if own := next((each for each in objects if (each.kind, each.id) == (resource.kind, resource.id)), None):
@@ -479,7 +479,7 @@ class ScopedProvider:
             await self._release_resources(name, instance.app if instance else None)
             return was_killed
 
-    async def _remove_object(self, resource: ManagedResource, epoch: int) -> None:
+    async def _remove_object(self, resource: ManagedObject, epoch: int) -> None:
         is_network = resource.kind == "network"
         async with self._scope.lock_network(resource.app) if is_network else self._partition.lock(resource.name):
             if is_network:

@@ -10,7 +10,7 @@ import structlog
 
 from iarnet.errors import Conflict, IarnetError, NotFound
 from iarnet.models.project import DEFAULT_PROJECT
-from iarnet.models.reconciliation import ManagedResource
+from iarnet.models.reconciliation import ManagedObject
 from iarnet.models.task import Task
 from iarnet.models.volume import parse_image_volume_key
 from iarnet.models.workload import TASK_APP, TASK_EPOCH, is_task_app
@@ -90,7 +90,7 @@ class TaskJanitor:
         except IarnetError as error:
             log.warning("cleaning up after tasks failed", provider=provider_id, problem=error.message)
 
-    async def _find_user(self, resource: ManagedResource, provider_id: str) -> Task | None:
+    async def _find_user(self, resource: ManagedObject, provider_id: str) -> Task | None:
         """Return the task that still needs an instance or a volume, or None."""
         # Instances are named `iarnet-task-{id}-{attempt}`, and volumes `{id}/{volume}`.
         is_instance = resource.kind == "instance"
@@ -108,7 +108,7 @@ class TaskJanitor:
 
 
 async def _remove_idle_networks(
-    provider: Provider, objects: Iterable[ManagedResource], busy: Collection[str | None]
+    provider: Provider, objects: Iterable[ManagedObject], busy: Collection[str | None]
 ) -> None:
     """Remove the networks of projects without tasks, which a provider that is never idle would accumulate.
 

@@ -26,7 +26,7 @@ from iarnet.errors import (
 from iarnet.models.component import HealthCheck, Volume
 from iarnet.models.instance import ExecResult, InstanceSpec, ListeningSocket, LogLine, LogQuery, PortBinding
 from iarnet.models.provider import ProviderEvent
-from iarnet.models.reconciliation import ManagedResource
+from iarnet.models.reconciliation import ManagedObject
 from iarnet.models.resources import MIB, Resources
 from iarnet.providers.base import (
     AppNetworks,
@@ -273,7 +273,7 @@ async def test_unreachable_provider_raises_in_every_call(harness: ProviderHarnes
         provider.remove(spec.name, 1),
         provider.release(harness.app, 1),
         provider.list_managed_objects(harness.owner),
-        provider.remove_managed_object(ManagedResource(kind="network", id="any", name="any", app=harness.app), 1),
+        provider.remove_managed_object(ManagedObject(kind="network", id="any", name="any", app=harness.app), 1),
         provider.restart(spec.name),
         provider.inspect(spec.name),
         provider.list_instances(harness.owner),

@@ -5,7 +5,7 @@ from collections.abc import AsyncIterator
 import pytest
 
 from iarnet.errors import SpecMismatch
-from iarnet.models.reconciliation import ManagedResource
+from iarnet.models.reconciliation import ManagedObject
 from iarnet.providers.docker.container_spec import APP_LABEL, EPOCH_LABEL, NAME_LABEL, OWNER_LABEL, instance_labels
 from iarnet.providers.docker.gateway_container import GATEWAY_LABEL
 from iarnet.providers.docker.names import DockerNames
@@ -50,7 +50,7 @@ async def test_ignores_objects_with_invalid_labels(harness: DockerHarness) -> No
     invalid_app = create_container(harness, f"odd-{harness.owner}", **(labels | {APP_LABEL: "No Name"}))
     network = harness.client.create_network(f"plain-{harness.owner}", labels={OWNER_LABEL: harness.owner})["Id"]
     assert await harness.provider.list_managed_objects(harness.owner) == []
-    unmanaged = ManagedResource(kind="network", id=network, name="any", app=harness.app)
+    unmanaged = ManagedObject(kind="network", id=network, name="any", app=harness.app)
     harness.client.create_network(f"other-{harness.owner}", labels={OWNER_LABEL: f"{harness.owner}-other"})
     (other,) = [n["Id"] for n in harness.client.networks(names=[f"other-{harness.owner}"])]
     with pytest.raises(SpecMismatch):

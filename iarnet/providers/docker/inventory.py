@@ -8,7 +8,7 @@ from typing import Any
 from iarnet.docker_engine.client import DockerEngineClient, none_if_not_found
 from iarnet.errors import Conflict, ProviderError, SpecMismatch
 from iarnet.models.project import DEFAULT_PROJECT
-from iarnet.models.reconciliation import ManagedResource
+from iarnet.models.reconciliation import ManagedObject
 from iarnet.providers.docker.container_spec import (
     APP_LABEL,
     COMPONENT_LABEL,
@@ -37,7 +37,7 @@ class ResourceInventory:
         self._engine = engine
         self._provider_id = provider_id
 
-    async def list_resources(self, owner: str) -> list[ManagedResource]:
+    async def list_resources(self, owner: str) -> list[ManagedObject]:
         """List the owner's containers, networks and volumes, using three requests regardless of their number."""
         filters = {"label": f"{OWNER_LABEL}={owner}"}
         names = DockerNames(owner)
@@ -91,11 +91,11 @@ class ResourceInventory:
                 f"Volume {id} is in use.", hint=f"List its containers with `docker ps -a --filter volume={id}`."
             ) from e
 
-    def _container_resource(self, listed: dict[str, Any], names: DockerNames) -> ManagedResource | None:
+    def _container_resource(self, listed: dict[str, Any], names: DockerNames) -> ManagedObject | None:
         labels = listed["Labels"]
         if GATEWAY_LABEL in labels:
             provider_id = next(iter(container_names(listed)), "").removeprefix(names.gateway_container(""))
-            return ManagedResource(kind="gateway", id=listed["Id"], name=provider_id)
+            return ManagedObject(kind="gateway", id=listed["Id"], name=provider_id)
         if not _has_instance_labels(labels):
             return None
         try:
@@ -104,7 +104,7 @@ class ResourceInventory:
             )
         except ValueError:  # invalid application or component name
             return None
-        return ManagedResource(
+        return ManagedObject(
             kind="instance",
             id=listed["Id"],
             name=labels[NAME_LABEL],
@@ -134,14 +134,14 @@ def _has_instance_labels(labels: Mapping[str, str]) -> bool:
     )
 
 
-def _network_resource(listed: dict[str, Any], names: DockerNames) -> ManagedResource | None:
+def _network_resource(listed: dict[str, Any], names: DockerNames) -> ManagedObject | None:
     labels = listed["Labels"] or {}
     if APP_LABEL not in labels:
         return None
     project = labels.get(PROJECT_LABEL, DEFAULT_PROJECT)
     primary = names.network(labels[APP_LABEL], project)
     misnamed = not re.fullmatch(rf"{re.escape(primary)}(\.[1-9]\d*)?", listed["Name"])
-    return ManagedResource(
+    return ManagedObject(
         kind="network",
         id=listed["Id"],
         name=listed["Name"],
@@ -151,14 +151,14 @@ def _network_resource(listed: dict[str, Any], names: DockerNames) -> ManagedReso
     )
 
 
-def _volume_resource(listed: dict[str, Any], names: DockerNames) -> ManagedResource | None:
+def _volume_resource(listed: dict[str, Any], names: DockerNames) -> ManagedObject | None:
     labels = listed["Labels"] or {}
     if not {APP_LABEL, COMPONENT_LABEL} <= labels.keys():
         return None
     app, component, full = labels[APP_LABEL], labels[COMPONENT_LABEL], listed["Name"]
     before, _, after = names.volume(app, component, "\n").partition("\n")
     short = full.removeprefix(before).removesuffix(after)
-    return ManagedResource(
+    return ManagedObject(
         kind="volume",
         id=full,
         name=f"{component}/{short}",

@@ -31,7 +31,7 @@ from iarnet.models.image import can_execute
 from iarnet.models.instance import Instance, InstanceSpec, ListeningSocket, LogLine, LogQuery, ProbeResult
 from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.models.provider import ProviderEvent, ProviderHealth, ProviderInfo, UsageSample
-from iarnet.models.reconciliation import ManagedResource
+from iarnet.models.reconciliation import ManagedObject
 from iarnet.models.resources import Capacity
 from iarnet.models.sharing import ImagePolicy
 from iarnet.models.traffic import AppNetwork
@@ -233,11 +233,11 @@ class DockerProvider:
             await self._remove_container(found["Id"])
             return killed
 
-    async def list_managed_objects(self, owner: str) -> list[ManagedResource]:
+    async def list_managed_objects(self, owner: str) -> list[ManagedObject]:
         """List the containers, networks and volumes that have the owner's label."""
         return await self._inventory.list_resources(owner)
 
-    async def remove_managed_object(self, resource: ManagedResource, epoch: int) -> None:
+    async def remove_managed_object(self, resource: ManagedObject, epoch: int) -> None:
         """Remove one container, network or volume by ID, after checking its owner label again."""
         # Take the lock that creation takes, so that the epoch check rejects one of two competing changes.
         async with self._lock(resource.name if resource.kind == "instance" else f"network of {resource.app}"):

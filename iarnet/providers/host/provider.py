@@ -31,7 +31,7 @@ from iarnet.models.provider import (
     ProviderInfo,
     UsageSample,
 )
-from iarnet.models.reconciliation import ManagedResource
+from iarnet.models.reconciliation import ManagedObject
 from iarnet.models.resources import Capacity
 from iarnet.models.sharing import ImagePolicy
 from iarnet.models.workload import is_task_app
@@ -198,14 +198,14 @@ class HostProvider(ABC):
         await self._admit(app, epoch)
         del self._epochs[app]
 
-    async def list_managed_objects(self, owner: str) -> list[ManagedResource]:
+    async def list_managed_objects(self, owner: str) -> list[ManagedObject]:
         """List the owner's instances."""
         return [
-            ManagedResource(kind="instance", id=i.id, name=i.name, app=i.app, component=i.component, instance=i)
+            ManagedObject(kind="instance", id=i.id, name=i.name, app=i.app, component=i.component, instance=i)
             for i in await self.list_instances(owner)
         ]
 
-    async def remove_managed_object(self, resource: ManagedResource, epoch: int) -> None:
+    async def remove_managed_object(self, resource: ManagedObject, epoch: int) -> None:
         """Remove the instance that has this ID."""
         for record in await self.run_blocking(self._list_records, self._owner):
             if record.id == resource.id:

@@ -1,6 +1,6 @@
 """The managed resources in a cluster: controllers as instances, claims as volumes, and namespaces as networks."""
 
-from iarnet.models.reconciliation import ManagedResource
+from iarnet.models.reconciliation import ManagedObject
 from iarnet.providers.kubernetes import kinds
 from iarnet.providers.kubernetes.claims import get_volume_key
 from iarnet.providers.kubernetes.cluster import is_load_balancer, is_terminating
@@ -9,7 +9,7 @@ from iarnet.providers.kubernetes.names import APP_LABEL
 from iarnet.providers.kubernetes.workloads import WorkloadView
 
 
-async def list_resources(view: WorkloadView) -> list[tuple[ManagedResource, Object]]:
+async def list_resources(view: WorkloadView) -> list[tuple[ManagedObject, Object]]:
     """Return each of the owner's resources with its object, whose UID is the resource's ID.
 
     A namespace with claims or load balancers is omitted, because it must stay for as long as they do.
@@ -21,13 +21,13 @@ async def list_resources(view: WorkloadView) -> list[tuple[ManagedResource, Obje
     for workload in view.list_all({}):
         fields = workload.identity.model_dump(include={"id", "name", "app", "component"})
         misnamed = view.is_misnamed(workload)
-        resource = ManagedResource(kind="instance", **fields, misnamed=misnamed, instance=workload.instance)
+        resource = ManagedObject(kind="instance", **fields, misnamed=misnamed, instance=workload.instance)
         resources.append((resource, workload.controller))
     for claim in claims:
         metadata, app, key = claim["metadata"], _get_app(claim), get_volume_key(claim)
         if app and key and not is_terminating(claim):
             misnamed = (metadata["namespace"], metadata["name"]) != (names.namespace(app), names.claim(app, key))
-            resource = ManagedResource(
+            resource = ManagedObject(
                 kind="volume",
                 id=metadata["uid"],
                 name=key,
@@ -45,7 +45,7 @@ async def list_resources(view: WorkloadView) -> list[tuple[ManagedResource, Obje
             and metadata["name"] not in retained
             and not is_terminating(namespace)
         ):
-            resource = ManagedResource(kind="network", id=metadata["uid"], name=metadata["name"], app=app)
+            resource = ManagedObject(kind="network", id=metadata["uid"], name=metadata["name"], app=app)
             resources.append((resource, namespace))
     return resources
 

@@ -26,7 +26,7 @@ from iarnet.models.instance import Instance, InstanceSpec, LogLine, LogQuery, Pr
 from iarnet.models.pod_limits import POD_CONTAINER_OPTIONS
 from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.models.provider import ProviderCapabilities, ProviderEvent, ProviderHealth, ProviderInfo, UsageSample
-from iarnet.models.reconciliation import ManagedResource
+from iarnet.models.reconciliation import ManagedObject
 from iarnet.models.resources import Capacity
 from iarnet.models.workload import is_task_app
 from iarnet.providers.base import ExecSession, ImageSource, SecretReader
@@ -199,12 +199,12 @@ class KubernetesProvider(NativeServicesMixin):
         await remove_namespace(self.cluster, app)
         self._reset_epoch(app, epoch)
 
-    async def list_managed_objects(self, owner: str) -> list[ManagedResource]:
+    async def list_managed_objects(self, owner: str) -> list[ManagedObject]:
         """List the owner's controllers, claims and namespaces."""
         resources = await list_resources(await watch_workloads(self.cluster))
         return [resource for resource, _ in resources if owner == self._owner]
 
-    async def remove_managed_object(self, resource: ManagedResource, epoch: int) -> None:
+    async def remove_managed_object(self, resource: ManagedObject, epoch: int) -> None:
         """Remove one controller, claim or namespace by its UID, if it still has the owner's label."""
         view = await watch_workloads(self.cluster)
         async with self._lock(resource.name):

@@ -34,7 +34,7 @@ from iarnet.models.provider import (
     ProviderInfo,
     UsageSample,
 )
-from iarnet.models.reconciliation import ManagedResource
+from iarnet.models.reconciliation import ManagedObject
 from iarnet.models.resources import GIB, Capacity, Resources
 from iarnet.models.traffic import AppNetwork
 from iarnet.models.volume import build_volume_key
@@ -267,7 +267,7 @@ class MemoryProvider:
         self.volumes -= {f"{app}/{volume}" for volume in volumes}
         self._epochs.pop(app, None)
 
-    async def list_managed_objects(self, owner: str) -> list[ManagedResource]:
+    async def list_managed_objects(self, owner: str) -> list[ManagedObject]:
         """List the owner's instances. Networks and volumes belong to the provider's own owner."""
         await self._step("list_managed_objects")
         instances = [entry.instance for entry in self._entries.values() if entry.spec.owner == owner]
@@ -275,14 +275,14 @@ class MemoryProvider:
         return [
             *(_instance_resource(each) for each in instances),
             *(
-                ManagedResource(kind="network", id=app, name=app, app=app)
+                ManagedObject(kind="network", id=app, name=app, app=app)
                 for app in sorted(self.networks)
                 if is_provider_owner
             ),
             *(_volume_resource(volume) for volume in sorted(self.volumes) if is_provider_owner),
         ]
 
-    async def remove_managed_object(self, resource: ManagedResource, epoch: int) -> None:
+    async def remove_managed_object(self, resource: ManagedObject, epoch: int) -> None:
         """Delete one network, volume or instance."""
         await self._step("remove_managed_object", resource.name)
         self._check_epoch(resource.app, epoch)
@@ -594,11 +594,11 @@ def _host_ports(spec: InstanceSpec) -> set[HostPort]:
     return {(port.host_port, port.protocol) for port in spec.ports if port.host_port}
 
 
-def _instance_resource(instance: Instance) -> ManagedResource:
+def _instance_resource(instance: Instance) -> ManagedObject:
     fields = {"name": instance.name, "app": instance.app, "component": instance.component, "instance": instance}
-    return ManagedResource(kind="instance", id=instance.id, **fields)
+    return ManagedObject(kind="instance", id=instance.id, **fields)
 
 
-def _volume_resource(id: str) -> ManagedResource:
+def _volume_resource(id: str) -> ManagedObject:
     app, _, name = id.partition("/")
-    return ManagedResource(kind="volume", id=id, name=name, app=app, component=name.partition("/")[0])
+    return ManagedObject(kind="volume", id=id, name=name, app=app, component=name.partition("/")[0])

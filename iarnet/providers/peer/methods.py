@@ -20,7 +20,7 @@ from iarnet.models.instance import Instance, InstanceSpec, ListeningSocket, LogL
 from iarnet.models.peer_workloads import MAX_PEER_TASKS
 from iarnet.models.preemption import Priority
 from iarnet.models.provider import ProviderCapabilities, ProviderEvent, ProviderHealth, UsageSample
-from iarnet.models.reconciliation import ManagedResource
+from iarnet.models.reconciliation import ManagedObject
 from iarnet.models.resources import Capacity, Resources
 from iarnet.models.sharing import CAPACITY_WAIT_S
 from iarnet.models.task import TaskId
@@ -139,7 +139,7 @@ class ReleaseArguments(Value):
 class RemoveObjectArguments(Value):
     """The arguments of `Provider.remove_managed_object`."""
 
-    resource: ManagedResource
+    resource: ManagedObject
     epoch: _Epoch
 
 
@@ -297,7 +297,7 @@ LIST_INSTANCES = Call(
 LIST_MANAGED_OBJECTS = Call(
     "provider.list_managed_objects",
     NoArguments,
-    list[ManagedResource],
+    list[ManagedObject],
     lambda s, _: s.provider.list_managed_objects(s.owner),
 )
 REMOVE_MANAGED_OBJECT = Call(

@@ -15,7 +15,7 @@ from iarnet.models.firewall import EgressPolicy
 from iarnet.models.instance import Instance, InstanceSpec, ListeningSocket, LogLine, LogQuery, ProbeResult
 from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.models.provider import ProviderEvent, ProviderHealth, ProviderInfo, UsageSample
-from iarnet.models.reconciliation import ManagedResource
+from iarnet.models.reconciliation import ManagedObject
 from iarnet.models.resources import Capacity, Resources
 from iarnet.models.traffic import AppNetwork
 from iarnet.models.workload import build_task_instance_name, is_task_app
@@ -130,12 +130,12 @@ class PeerProvider:
         """Remove the application's network and the given volumes."""
         await self._call(methods.RELEASE, methods.ReleaseArguments(app=app, epoch=epoch, volumes=volumes))
 
-    async def list_managed_objects(self, owner: str) -> list[ManagedResource]:
+    async def list_managed_objects(self, owner: str) -> list[ManagedObject]:
         """List this node's resources on the peer."""
         found = await self._call(methods.LIST_MANAGED_OBJECTS, NoArguments()) if owner == self._owner else []
         return [each.model_copy(update={"instance": each.instance and self._accept(each.instance)}) for each in found]
 
-    async def remove_managed_object(self, resource: ManagedResource, epoch: int) -> None:
+    async def remove_managed_object(self, resource: ManagedObject, epoch: int) -> None:
         """Remove one of this node's resources on the peer."""
         named = resource.model_copy(update={"instance": None})
         await self._call(methods.REMOVE_MANAGED_OBJECT, methods.RemoveObjectArguments(resource=named, epoch=epoch))

@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 from iarnet.models.app import App, AppStatus
 from iarnet.models.instance import Instance
 from iarnet.models.lease import Lease
-from iarnet.models.reconciliation import DriftFinding, ManagedResource
+from iarnet.models.reconciliation import DriftFinding, ManagedObject
 from iarnet.models.resources import Resources
 from iarnet.models.source import GitSource
 from iarnet.models.traffic import Endpoint, Service
@@ -32,17 +32,17 @@ def instance(component: str = "web", *, app: str = "shop", state: str = "running
     return Instance(**(defaults | {"name": name, "app": app, "component": component, "state": state} | extra))
 
 
-def resource_for(found: Instance, *, misnamed: bool = False, id: str = "") -> ManagedResource:
+def resource_for(found: Instance, *, misnamed: bool = False, id: str = "") -> ManagedObject:
     fields = {"name": found.name, "app": found.app, "component": found.component}
-    return ManagedResource(kind="instance", id=id or found.id, **fields, misnamed=misnamed, instance=found)
+    return ManagedObject(kind="instance", id=id or found.id, **fields, misnamed=misnamed, instance=found)
 
 
-def network(app: str = "shop", *, misnamed: bool = False) -> ManagedResource:
-    return ManagedResource(kind="network", id=f"network of {app}", name=f"iarnet-{app}", app=app, misnamed=misnamed)
+def network(app: str = "shop", *, misnamed: bool = False) -> ManagedObject:
+    return ManagedObject(kind="network", id=f"network of {app}", name=f"iarnet-{app}", app=app, misnamed=misnamed)
 
 
-def volume(app: str = "shop") -> ManagedResource:
-    return ManagedResource(kind="volume", id=f"volume of {app}", name="db/data", app=app, component="db")
+def volume(app: str = "shop") -> ManagedObject:
+    return ManagedObject(kind="volume", id=f"volume of {app}", name="db/data", app=app, component="db")
 
 
 def endpoint(found: Instance, **extra: Any) -> Endpoint:
@@ -143,7 +143,7 @@ def test_no_findings_without_drift() -> None:
         services=[service()],
         endpoints=[endpoint(WEB)],
     )
-    gateway = ManagedResource(kind="gateway", id="g", name=LOCAL)
+    gateway = ManagedObject(kind="gateway", id="g", name=LOCAL)
     assert detect_drift(everything, [resource_for(WEB), resource_for(done), network(), volume(), gateway]) == ()
     assert detect_drift(everything, [resource_for(WEB), network(), volume(), gateway]) == (), (
         "a finished job may disappear"
@@ -219,7 +219,7 @@ def test_unused_network_is_removed() -> None:
 
 
 def test_gateway_of_removed_provider_is_removed() -> None:
-    assert summarize(detect_drift(store_snapshot(), [ManagedResource(kind="gateway", id="g", name="box")])) == [
+    assert summarize(detect_drift(store_snapshot(), [ManagedObject(kind="gateway", id="g", name="box")])) == [
         ("remove", "gateway", "box")
     ]
 
@@ -325,7 +325,7 @@ def test_invariants_hold_for_any_drift(
     now: list[App],
     rows: list[Instance],
     services: list[Service],
-    resources: list[ManagedResource],
+    resources: list[ManagedObject],
     remove_volumes: bool,
 ) -> None:
     held = {
