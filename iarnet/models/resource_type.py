@@ -1,0 +1,203 @@
+"""Resource types: templates from which managed resources are created. The format is in `docs/resource-types.md`."""
+
+import re
+from collections.abc import Iterator, Mapping
+from typing import Annotated, Any, Literal, Self
+
+from pydantic import Field, JsonValue, StrictBool, StrictInt, StrictStr, StringConstraints, model_validator
+
+from iarnet.models.base import ComponentName, Value
+from iarnet.models.component import EnvName
+from iarnet.models.container import ContainerPath
+from iarnet.models.quantity import parse_milli_units, parse_size
+
+RESOURCE_COMPONENT = "server"
+"""The name of the only component of a resource's application."""
+PASSWORD_SECRET = f"{RESOURCE_COMPONENT}/password"
+"""The name of a resource's generated password, relative to its application's secrets."""
+VERSION_SETTING = "version"
+PLACEHOLDER = re.compile(r"\{\{\s*(\w+)\s*\}\}")
+BINDING_PLACEHOLDERS = frozenset({"host", "port", "password", "path"})
+"""Placeholders that only binding variables may use. No setting can have one of these names."""
+
+SettingName = Annotated[str, StringConstraints(pattern=r"^[a-z][a-z0-9_]{0,39}$")]
+SettingValue = StrictBool | StrictInt | StrictStr
+Command = Annotated[tuple[str, ...], Field(min_length=1)]
+
+_TEXT = re.compile(r"[^\x00-\x1f\x7f]{0,255}")
+
+
+class Setting(Value):
+    """A typed parameter of a resource type. Without a `default`, it is required.
+
+    A `size` is text such as `512Mi`, and `cores` is text such as `0.5` or `250m`. `pattern` is a regular expression
+    that must match the whole value. An `immutable` setting cannot change after the resource has been created.
+    """
+
+    type: Literal["string", "integer", "boolean", "size", "cores"] = "string"
+    description: str = ""
+    default: SettingValue | None = None
+    choices: tuple[SettingValue, ...] = ()
+    pattern: str | None = None
+    minimum: int | None = None
+    maximum: int | None = None
+    immutable: bool = False
+
+    @model_validator(mode="after")
+    def _check_constraints(self) -> Self:
+        if self.type != "integer" and (self.minimum, self.maximum) != (None, None):
+            raise ValueError("only an integer has a minimum or a maximum")
+        try:
+            re.compile(self.pattern or "")
+        except re.error as error:
+            raise ValueError(f"the pattern is not a regular expression: {error}") from None
+        for value in (*self.choices, *(() if self.default is None else (self.default,))):
+            try:
+                self.parse(value)
+            except ValueError as error:
+                raise ValueError(f"{value!r} {error}") from None
+        return self
+
+    def parse(self, value: object) -> bool | int | str:
+        """Return a value in the setting's type. Text is accepted for every type, because the CLI sends only text.
+
+        Raises:
+            ValueError: The value is not valid. The message continues a sentence that names the setting.
+        """
+        if not isinstance(value, bool | int | float | str) or not _TEXT.fullmatch(text := format_setting(value)):
+            raise ValueError("must be a single value of at most 255 printable characters")
+        if self.choices and text not in (allowed := [format_setting(choice) for choice in self.choices]):
+            raise ValueError(f"must be one of {', '.join(allowed)}")
+        if self.pattern and not re.fullmatch(self.pattern, text):
+            raise ValueError(f"must match {self.pattern}")
+        if self.type == "boolean":
+            if text not in ("true", "false"):
+                raise ValueError("must be true or false")
+            return text == "true"
+        if self.type == "integer":
+            return self._parse_integer(text)
+        if self.type == "size":
+            parse_size(text)
+        elif self.type == "cores":
+            parse_milli_units(text)
+        return text
+
+    def _parse_integer(self, text: str) -> int:
+        if not re.fullmatch(r"-?[0-9]{1,18}", text):
+            raise ValueError("must be an integer")
+        if self.minimum is not None and int(text) < self.minimum:
+            raise ValueError(f"must be at least {self.minimum}")
+        if self.maximum is not None and int(text) > self.maximum:
+            raise ValueError(f"must be at most {self.maximum}")
+        return int(text)
+
+
+class BindingMount(Value):
+    """A volume of the resource that bound components mount. `path` is the default mount point."""
+
+    volume: ComponentName
+    path: ContainerPath
+
+
+class BindingTemplate(Value):
+    """What a bound component receives: a network path to `port`, a mounted volume, and environment variables."""
+
+    port: int | None = Field(default=None, ge=1, le=65535)
+    mount: BindingMount | None = None
+    env: dict[EnvName, str] = {}
+
+
+class BackupCommands(Value):
+    """Commands that run in the instance. Both exit with a nonzero status if they fail.
+
+    They have no placeholders and read the instance's environment, so they work in any component with that image.
+
+    Attributes:
+        dump: Writes all data to stdout while the server runs.
+        restore: Replaces all data of a running, healthy server with a dump from stdin. The server keeps its own
+            password. After a failure, the data may be incomplete.
+    """
+
+    dump: Command
+    restore: Command
+
+
+class ResourceType(Value):
+    """A template for managed resources.
+
+    Attributes:
+        component: A component in the syntax of `iarnet.yaml`, with `{{SETTING}}` placeholders. Its `command` is a
+            list. It is None if the type runs no container of its own, like that of a plugin.
+        backup: Without it, a backup is a copy of the component's volumes.
+        rotate: Runs in the instance and sets the password to the line on stdin. It can be repeated. The instance must
+            be restarted afterward. Without it, the server reads its password at every start, so a restart is enough.
+        upgrade: How data reaches another major version: the new server reads the old volume (`in-place`), or a dump
+            must be restored into an empty one (`restore`).
+    """
+
+    name: ComponentName
+    description: str = ""
+    settings: dict[SettingName, Setting] = {}
+    component: dict[str, JsonValue] | None = None
+    binding: BindingTemplate = BindingTemplate()
+    backup: BackupCommands | None = None
+    rotate: Command | None = None
+    upgrade: Literal["in-place", "restore"] = "in-place"
+
+    @model_validator(mode="after")
+    def _check_references(self) -> Self:
+        if reserved := sorted({"name", *BINDING_PLACEHOLDERS} & self.settings.keys()):
+            raise ValueError(f"a setting cannot be named {reserved[0]!r}")
+        known = {"name", *self.settings}
+        available = {"host": self.binding.port, "port": self.binding.port, "path": self.binding.mount}
+        available_names = {name for name, source in (available | {"password": self.has_password}).items() if source}
+        _check_placeholders("component", self.component, known)
+        _check_placeholders("binding.env", self.binding.env, known | available_names)
+        if self.binding.mount:
+            _check_placeholders("binding.mount", self.binding.mount.path, known)
+        if self.component and self.binding.mount and self.binding.mount.volume not in self.volumes:
+            raise ValueError(f"binding.mount names the volume {self.binding.mount.volume!r}, which is not declared")
+        if self.upgrade == "restore" and not self.backup:
+            raise ValueError("`upgrade: restore` requires backup commands")
+        if self.rotate and not self.has_password:
+            raise ValueError("rotate requires a password: set one of the component's secrets to `password`")
+        if self.rotate and self.volumes and not self.backup:
+            raise ValueError("rotate requires backup commands, because a copied volume would hold an old password")
+        return self
+
+    @property
+    def has_password(self) -> bool:
+        """Whether its resources have the generated secret `PASSWORD_SECRET`, which can be rotated."""
+        secrets = (self.component or {}).get("secrets")
+        return isinstance(secrets, dict) and "password" in secrets.values()
+
+    @property
+    def volumes(self) -> tuple[str, ...]:
+        """The names of the component's volumes. A type without one holds no data."""
+        volumes = (self.component or {}).get("volumes")
+        return tuple(volumes) if isinstance(volumes, dict) else ()
+
+    def get_major_version(self, settings: Mapping[str, object]) -> int | None:
+        """Return the first number in the setting `version`, or None if there is none."""
+        setting = self.settings.get(VERSION_SETTING)
+        found = setting and re.search(r"[0-9]{1,9}", str(settings.get(VERSION_SETTING, setting.default)))
+        return int(found[0]) if found else None
+
+
+def format_setting(value: object) -> str:
+    """Format the value of a setting as it replaces a placeholder."""
+    return str(value).lower() if isinstance(value, bool) else str(value)
+
+
+def _check_placeholders(where: str, template: Any, known: set[str]) -> None:
+    for text in _list_strings(template):
+        if unknown := [name for name in PLACEHOLDER.findall(text) if name not in known]:
+            raise ValueError(f"{where} uses {{{{{unknown[0]}}}}}, which is not one of {', '.join(sorted(known))}")
+
+
+def _list_strings(template: Any) -> Iterator[str]:
+    if isinstance(template, str):
+        yield template
+    elif isinstance(template, dict | list):
+        for item in template.values() if isinstance(template, dict) else template:
+            yield from _list_strings(item)

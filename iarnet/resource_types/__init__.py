@@ -1,0 +1,1 @@
+"""Resource types: the built-in templates, and loading and rendering templates."""
