@@ -46,6 +46,7 @@ _PATH_PARAMETERS: dict[ResourceKind, str] = {
     "project": "project",
     "provider": "provider_id",
     "registry": "registry",
+    "resource": "resource",
     "route": "route_id",
     "run": "workflow_id",
     "secret": "name",

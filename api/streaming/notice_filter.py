@@ -15,6 +15,7 @@ _READERS: dict[str, tuple[Action, ResourceKind | None]] = {
     "pool": ("provider.read", None),
     "project": ("project.read", "project"),
     "provider": ("provider.read", None),
+    "resource": ("resource.read", "resource"),
     "task": ("task.read", "task"),
     "task_template": ("task.read", None),
     "user": ("user.read", None),

@@ -59,6 +59,10 @@ Action = Literal[
     "quota.read",
     "registry.manage",
     "registry.read",
+    "resource.configure",
+    "resource.create",
+    "resource.delete",
+    "resource.read",
     "role.read",
     "run.read",
     "run.replay",
@@ -172,6 +176,10 @@ ACTION_RULES: dict[Action, ActionRule] = {
     "quota.read": ActionRule("project", "viewer"),
     "registry.manage": ActionRule("project", "operator"),
     "registry.read": ActionRule("project", "deployer"),
+    "resource.configure": ActionRule("project", "deployer"),
+    "resource.create": ActionRule("project", "deployer"),
+    "resource.delete": ActionRule("project", "operator"),
+    "resource.read": ActionRule("project", "viewer"),
     "role.read": ActionRule("node", "member"),
     "run.read": ActionRule("project", "viewer"),
     "run.replay": ActionRule("project", "operator"),
@@ -207,6 +215,7 @@ ResourceKind = Literal[
     "project",
     "provider",
     "registry",
+    "resource",
     "route",
     "run",
     "secret",
@@ -217,7 +226,7 @@ ResourceKind = Literal[
 
 
 OWNED_KINDS: frozenset[ResourceKind] = frozenset(
-    {"app", "deployment", "domain", "endpoint", "project", "route", "task"}
+    {"app", "deployment", "domain", "endpoint", "project", "resource", "route", "task"}
 )
 """The kinds whose names are unique across projects, so that the store can tell the project from the name."""
 

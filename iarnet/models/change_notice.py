@@ -2,7 +2,9 @@
 
 from typing import Literal, NamedTuple
 
-SubjectKind = Literal["app", "provider", "peer", "group", "pool", "project", "task", "task_template", "user"]
+SubjectKind = Literal[
+    "app", "provider", "peer", "group", "pool", "project", "resource", "task", "task_template", "user"
+]
 
 
 class ChangeNotice(NamedTuple):

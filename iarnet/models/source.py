@@ -1,6 +1,7 @@
 """Git sources of applications, and their fetched snapshots."""
 
 from pydantic import Field
+from pydantic.json_schema import SkipJsonSchema
 
 from iarnet.models.base import AppName, Timestamp, Value
 
@@ -10,13 +11,15 @@ class GitSource(Value):
 
     `ref` is a branch, tag or commit; empty selects the default branch. `credential` is the name of a stored secret (a
     token for HTTPS, a private key for SSH), never the value. `subdir` restricts the application to a directory of the
-    repository.
+    repository. With a `declaration`, the source is generated: that text is its `iarnet.yaml`, and `url` only
+    names it.
     """
 
     url: str = Field(min_length=1, max_length=2048)
     ref: str = Field(default="", max_length=255)
     credential: str | None = None
     subdir: str = ""
+    declaration: SkipJsonSchema[str] = Field(default="", repr=False, exclude_if=lambda text: not text)
 
 
 class SourceEdit(Value):

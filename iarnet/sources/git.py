@@ -26,6 +26,7 @@ from iarnet.models.source import GitSource, RemoteRefs, SourceSnapshot
 from iarnet.observability.tracing import trace_methods
 from iarnet.runtime.ssrf_guard import HostAllowlist
 from iarnet.secrets.base import SecretStore
+from iarnet.sources.declarations import build_declaration_objects, compute_declaration_commit
 from iarnet.sources.fetch_rollback import GitFetchRollback
 from iarnet.sources.git_env import GitExecutableConfig, build_git_env
 from iarnet.sources.git_errors import classify_local_git_error
@@ -111,6 +112,8 @@ class GitSourceStore:
 
     async def resolve(self, git: GitSource) -> str:
         """Resolve the ref to a commit. A branch wins over a tag of the same name; a full SHA is used as is."""
+        if git.declaration:
+            return compute_declaration_commit(git.declaration)
         ref = validate_ref(git.ref)
         async with self._timeout(), self._remotes.open(git.url, git.credential) as remote:
             return ref.lower() if is_full_sha(ref) else await find_commit(remote, ref)
@@ -129,7 +132,9 @@ class GitSourceStore:
             is_fetched = _marker_ref(repository, commit).exists()
             if is_fetched and (cached := self._source_cache.get((app, git, commit))):
                 return cached
-            if not is_fetched:
+            if not is_fetched and git.declaration:
+                await self._write_declaration(repository, git.declaration, commit)
+            elif not is_fetched:
                 async with self._timeout(), self._remotes.open(git.url, git.credential) as remote:
                     await self._fetch_with_submodules(repository, remote, validate_ref(git.ref) or "HEAD", commit)
             source = self._source_cache[app, git, commit] = await self._describe(app, git, commit)
@@ -197,8 +202,24 @@ class GitSourceStore:
 
     # Fetching
 
-    async def _fetch_with_submodules(self, repository: Path, remote: GitRemote, ref: str, commit: str) -> None:
+    async def _init(self, repository: Path) -> None:
         await self._git("init", "-q", "--bare", "--template=", "--initial-branch=main", "--", str(repository))
+
+    async def _write_declaration(self, repository: Path, declaration: str, commit: str) -> None:
+        await self._init(repository)
+        await asyncio.to_thread(self._add_objects, repository, build_declaration_objects(declaration))
+        await self._git("update-ref", f"refs/iarnet/{commit}", commit, repository=repository)
+
+    def _add_objects(self, repository: Path, contents: list[tuple[str, bytes]]) -> None:
+        objects = self._objects(repository)
+        try:
+            for kind, content in contents:
+                objects.run("hash-object", "-w", "-t", kind, "--stdin", stdin=content)
+        finally:
+            objects.close()
+
+    async def _fetch_with_submodules(self, repository: Path, remote: GitRemote, ref: str, commit: str) -> None:
+        await self._init(repository)
         with GitFetchRollback(repository):
             await self._fetch_commit(repository, remote, ref, commit)
             fetched = [commit, *await self._fetch_submodules(repository, remote, commit)]

@@ -17,12 +17,13 @@ from iarnet.store.base import Clock
 from iarnet.store.database import Database
 from iarnet.store.ledger import release_app_leases
 from iarnet.store.statements import delete_rows, select_rows
-from iarnet.store.tables import app_controls, app_names, apps, deployments, ports, sources
+from iarnet.store.tables import app_controls, app_names, apps, deployments, managed_resources, ports, sources
 from iarnet.store.traffic import increment_traffic_version
 
 _PROJECT = select(app_names.c.project).where(app_names.c.name == apps.c.name).scalar_subquery()
 _APPS = select(apps, func.coalesce(_PROJECT, DEFAULT_PROJECT).label("project")).order_by(apps.c.name)
 _CONTROLS = select(app_controls.c.entry)
+_RESOURCE_NAMES = select(managed_resources.c.name)
 _ANY_SOURCE = select(sources.c.commit).limit(1)
 _OTHER_RUNNING_DEPLOYMENT = (
     select(deployments.c.id)
@@ -114,13 +115,27 @@ def create_app(
     """Insert an app, or return the existing one with this name and repository URL.
 
     Raises:
-        AlreadyExists: The name belongs to an app from another repository, or to one that another node has adopted.
+        AlreadyExists: The name belongs to a resource, to an app from another repository, or to one that another node
+            has adopted.
         InvalidInput: The name is invalid.
     """
     if is_task_app(name):
         raise InvalidInput(f"The name {name} is reserved for tasks.", where="name", hint="Choose another name.")
+    if not git.declaration and select_rows(connection, _RESOURCE_NAMES, name=name).first():
+        hint = f"Choose another name, or manage it with `iarnet resources show {name}`."
+        raise AlreadyExists(f"The name {name} is already used by a resource.", where=name, hint=hint)
     if app := find_app(connection, name):
         return _require_same_repository(app, git)
+    require_not_adopted(connection, name)
+    _, epoch = read_last_deployment(connection, name)
+    app = _new_app(
+        name=name, title=title, description=description, git=git, epoch=epoch, created_at=now, updated_at=now
+    )
+    return insert_app(connection, app, now)
+
+
+def require_not_adopted(connection: Connection, name: str) -> None:
+    """Raise `AlreadyExists` if another node has adopted this node's application of that name."""
     if (yielded := _find_yielded(connection, name)) and yielded.is_origin:
         controller = yielded.claim.controller_name
         raise AlreadyExists(
@@ -128,11 +143,6 @@ def create_app(
             where=name,
             hint=f"Manage it on {controller}, or choose another name.",
         )
-    _, epoch = read_last_deployment(connection, name)
-    app = _new_app(
-        name=name, title=title, description=description, git=git, epoch=epoch, created_at=now, updated_at=now
-    )
-    return insert_app(connection, app, now)
 
 
 def insert_app(connection: Connection, app: App, now: datetime) -> App:

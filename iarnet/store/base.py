@@ -49,6 +49,7 @@ from iarnet.store.firewall_repository import FirewallRepository
 from iarnet.store.group_repository import GroupRepository
 from iarnet.store.project_repository import ProjectRepository, RoleBindingRepository
 from iarnet.store.quota_repository import QuotaRepository
+from iarnet.store.resource_repository import ManagedResourceRepository
 from iarnet.store.user_repository import AccessChanges, CredentialRepository, UserRepository
 
 Clock = Callable[[], datetime]
@@ -1061,6 +1062,10 @@ class Store(Protocol):
     @property
     def traffic(self) -> TrafficRepository:
         """Services, endpoints and routes."""
+
+    @property
+    def resources(self) -> ManagedResourceRepository:
+        """Databases, stores and capacity that are resources of their own."""
 
     @property
     def firewall(self) -> FirewallRepository:

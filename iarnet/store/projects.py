@@ -40,12 +40,14 @@ _PROJECT_QUERIES: dict[ResourceKind, Select[Any]] = {
     "domain": _select_through_app(tables.domains.c.host),
     "endpoint": _select_through_app(tables.endpoints.c.instance),
     "project": _select_by_key(_project.name, _project.name),
+    "resource": _select_by_key(tables.managed_resources.c.project, tables.managed_resources.c.name),
     "route": _select_through_app(tables.routes.c.id),
     "task": _select_by_key(tables.tasks.c.project, tables.tasks.c.id),
 }
 # What keeps a project from being deleted, besides application names that are in use: its description, the column that
 # names it, and the command that lists it.
 _HOLDINGS: tuple[tuple[str, Column[str], str], ...] = (
+    ("the resource", tables.managed_resources.c.name, "iarnet resources ls"),
     ("the task, claim or allocation", tables.tasks.c.id, "iarnet tasks ls"),
 )
 

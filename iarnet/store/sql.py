@@ -21,6 +21,7 @@ from iarnet.store.input_claims import SqlInputClaimRepository
 from iarnet.store.installation import SqlInstallationRepository
 from iarnet.store.instances import SqlInstanceRepository
 from iarnet.store.ledger import SqlResourceLedger
+from iarnet.store.managed_resources import SqlManagedResourceRepository
 from iarnet.store.peer_leases import SqlPeerLeaseRepository
 from iarnet.store.peers import SqlPeerRepository
 from iarnet.store.placements import SqlPlacementRepository
@@ -53,6 +54,7 @@ class SqlStore:
         self.projects = SqlProjectRepository(self.access_changes, clock)
         self.role_bindings = SqlRoleBindingRepository(self.access_changes)
         self.apps = SqlAppRepository(database, clock)
+        self.resources = SqlManagedResourceRepository(database)
         self.app_details = SqlAppDetailsRepository(database)
         self.audit = SqlAuditRepository(database)
         self.deployments = SqlDeploymentRepository(database, clock)

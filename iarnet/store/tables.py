@@ -32,6 +32,7 @@ from iarnet.models.firewall import FirewallRule, FirewallState
 from iarnet.models.group import GroupEntry
 from iarnet.models.host import HOST_METRICS
 from iarnet.models.instance import Instance, InstanceSpec
+from iarnet.models.managed_resource import ManagedResource
 from iarnet.models.network import AdvertisedProvider, Peer
 from iarnet.models.peer_feed import PeerChange
 from iarnet.models.plan import Plan
@@ -439,6 +440,14 @@ routes = Table(
     Column("id", Text, primary_key=True),
     Column("app", Text, ForeignKey("apps.name", ondelete="CASCADE"), nullable=False, index=True),
     Column("route", JsonDocument(Route), nullable=False),
+)
+
+managed_resources = Table(
+    "managed_resources",
+    metadata,
+    Column("name", Text, primary_key=True),
+    Column("project", Text, nullable=False, index=True),
+    Column("resource", JsonDocument(ManagedResource), nullable=False),
 )
 
 firewall_rules = Table(

@@ -1,0 +1,61 @@
+"""Databases, stores and capacity as resources of their own (decision 0178)."""
+
+from typing import Literal
+
+from iarnet.errors import NotFound
+from iarnet.models.access import SYSTEM_ACTOR
+from iarnet.models.base import AppName, Timestamp, Value
+from iarnet.models.project import DEFAULT_PROJECT
+
+ManagedKind = Literal["template", "external", "capacity", "plugin"]
+"""What stands behind a resource: an application of the same name, a URL, an allocation, or a plugin's code."""
+
+ResourceConfig = dict[str, bool | int | float | str]
+
+
+class ResourceHealth(Value):
+    """The latest result of the health check of an external resource or a plugin's, and when it first had it."""
+
+    is_healthy: bool
+    message: str = ""
+    since: Timestamp
+
+
+class ManagedResource(Value):
+    """A database, a store or capacity. Resources and applications share one name space.
+
+    Attributes:
+        type: The name of its type. An external resource is named after the protocol of its URL.
+        settings: The value of every setting of its type, including defaults.
+        url: The address of an external resource or a plugin's, without the password. See `password_secret`.
+        has_password: Whether `url` had a password.
+        allows_local: Whether `url` may name the node's own machine, because an administrator has registered it.
+        configured_by: The node whose configuration file declares it, if any.
+        allocation_id: The allocation that holds its capacity.
+        is_deleting: Its deletion has begun, so nothing may be bound to it.
+    """
+
+    name: AppName
+    project: str = DEFAULT_PROJECT
+    kind: ManagedKind = "template"
+    type: str
+    settings: ResourceConfig = {}
+    url: str = ""
+    has_password: bool = False
+    allows_local: bool = False
+    configured_by: str = ""
+    allocation_id: str = ""
+    health: ResourceHealth | None = None
+    is_deleting: bool = False
+    actor: str = SYSTEM_ACTOR
+    created_at: Timestamp
+
+    @property
+    def password_secret(self) -> str | None:
+        """The stored name of the secret that holds the password of `url`, not percent-encoded."""
+        return f"apps/{self.name}/.resource/password" if self.has_password else None
+
+
+def resource_not_found_error(name: str) -> NotFound:
+    """Return the error for a resource that does not exist."""
+    return NotFound(f"Resource {name!r} not found.", where=name, hint="List resources with `iarnet resources ls`.")
