@@ -30,6 +30,8 @@ IarnetError
 │   └── GatewayUnavailable 503 (retryable), GatewayRefused 422
 ├── AuthorityError 502
 │   └── AuthorityUnavailable 503, AuthorityRefused 422, RateLimited 429
+├── BackupError 502
+│   └── BackupTargetUnavailable 503 (retryable), BackupTargetFull 507, WrongBackupKey 422, BackupCorrupt 422
 ├── DiscoveryFailed 502 (retryable)
 ├── IdentityProviderError 502
 ├── Cancelled 409
@@ -377,6 +379,37 @@ class RateLimited(AuthorityError):
 
     status = 429
     retry_after_s: float = 3600.0
+
+
+class BackupError(IarnetError):
+    """Data could not be backed up or restored."""
+
+    status = 502
+
+
+class BackupTargetUnavailable(BackupError):
+    """A backup target is unreachable or locked."""
+
+    status = 503
+    retryable = True
+
+
+class BackupTargetFull(BackupError):
+    """A backup target has no space left."""
+
+    status = 507
+
+
+class WrongBackupKey(BackupError):
+    """The key does not open the repository of a backup target."""
+
+    status = 422
+
+
+class BackupCorrupt(BackupError):
+    """A part of a backup is missing, or differs from what was stored."""
+
+    status = 422
 
 
 class DiscoveryFailed(IarnetError):

@@ -1,0 +1,1 @@
+"""Backups of applications and resources, stored with restic."""
