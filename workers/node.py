@@ -82,7 +82,7 @@ from workers import pools
 from workers.pools import ActivityGroups
 from workers.process import data_directory, node_mode, roles
 from workers.process.api_server import describe_console_link, format_docs_url, run_api_server
-from workers.process.grpc_server import GrpcServers, run_grpc_server, run_in_background
+from workers.process.grpc_server import GrpcServers, LateApiContext, run_grpc_server, run_in_background
 from workers.process.node_mode import NodeEnvironment
 from workers.process.roles import ProcessRole
 from workers.recovery.missing_workflows import (
@@ -211,11 +211,13 @@ async def run_node(
         token = data_directory.read_or_create_token(settings.token_file)
         url = ""
         if role != "worker":
-            network = await _start_grpc_services(stack, settings, role, adapters, token)
+            api = LateApiContext()
+            network = await _start_grpc_services(stack, settings, role, adapters, token, api)
             if network:
                 await stack.enter_async_context(run_in_background(tasks.groups.run(), "groups"))
             await supervisor.wait_for_host_providers()
             services = _create_api_context(settings, adapters, supervisor, tasks, connected, token, network)
+            api.context = services
             url = await stack.enter_async_context(run_api_server(settings, services))
             stack.enter_context(publish_address(settings.address_file, url))
             host_history = services.host.run(adapters.store, settings.node_name, utc_now)
@@ -228,18 +230,23 @@ async def run_node(
 
 
 async def _start_grpc_services(
-    stack: AsyncExitStack, settings: Settings, role: ProcessRole, adapters: NodeAdapters, token: str
+    stack: AsyncExitStack,
+    settings: Settings,
+    role: ProcessRole,
+    adapters: NodeAdapters,
+    token: str,
+    api: LateApiContext,
 ) -> "NetworkService | None":
-    """Start the network of a whole node. A process that serves only the API gets only the analysis service."""
+    """Start the network of a whole node. A process that serves only the API gets only the API's services."""
     projects, guards = _create_project_resolver(settings, adapters), (adapters.audit, adapters.rate_limiter)
     verifier = CredentialVerifier(adapters.store, adapters.secrets, utc_now, settings.auth)
     authenticate = create_authenticator(token, verifier.authenticate)
     if role == "api":
-        await stack.enter_async_context(run_grpc_server(settings, projects, authenticate, guards))
+        await stack.enter_async_context(run_grpc_server(settings, projects, authenticate, guards, api))
         return None
     records = RecordExchange(adapters.store, adapters.peer_calls, settings.node_name, utc_now)
     records.register(adapters.peer_methods)
-    servers = GrpcServers(settings, projects, authenticate, guards)
+    servers = GrpcServers(settings, projects, authenticate, guards, api)
     # Imported late and in a thread, so that the workers resume their work first.
     network = await asyncio.to_thread(_create_network, settings, adapters, servers)
     service = await stack.enter_async_context(network)

@@ -9,6 +9,7 @@ import grpc
 
 from api.audit import RequestAudit
 from api.rate_limits import RateLimiter
+from api.rpc.project_calls import attach_audit
 from iarnet.audit.log import AuditLog
 from iarnet.errors import IarnetError, TooManyRequests, Unauthorized
 from iarnet.models.access import ANONYMOUS, Action, Principal, Resource
@@ -68,6 +69,7 @@ class RpcAuditor:
                 audit.error = error.code
                 await audit.finish()
                 await abort_with_error(context, error)
+            attach_audit(audit)
             try:
                 return await _run_handler(getattr(handler, kind)(request, context), context)
             except BaseException as error:

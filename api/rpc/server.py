@@ -6,6 +6,7 @@ from contextlib import asynccontextmanager
 from typing import Any
 
 import grpc
+from google.protobuf.descriptor import ServiceDescriptor
 from grpc_health.v1 import health, health_pb2_grpc
 from grpc_health.v1.health_pb2 import HealthCheckResponse
 from grpc_reflection.v1alpha import reflection
@@ -15,6 +16,7 @@ from api.errors import to_iarnet_error
 from api.revocation import RevocationWatch
 from api.rpc.audit import RpcAuditor, RpcCall
 from api.rpc.peer import UNARY_METHODS
+from api.rpc.project_calls import ADMISSION, Admission, ContextSource, add_project_service
 from iarnet.errors import IarnetError, Unauthorized
 from iarnet.identity.verifier import UserPrincipal
 from iarnet.models.access import ANONYMOUS, Action, Principal, Resource
@@ -40,7 +42,12 @@ REQUIRED_PERMISSIONS: dict[str, tuple[Action, Resource]] = {
     f"/{health.SERVICE_NAME}/Watch": ("node.read", _NODE),
     f"/{reflection.SERVICE_NAME}/ServerReflectionInfo": ("docs.read", _NODE),
 }
-"""The action and resource that each method requires. A method that is neither listed nor public is denied."""
+"""The action and resource that each method requires. A method that is neither listed nor public is denied.
+
+For any resource but the node, the action is needed in some project, and the method checks the one that it acts in.
+"""
+_PROJECT_SERVICES: tuple[tuple[ServiceDescriptor, object], ...] = ()
+"""The services whose methods act in a project, with their servicers; see `add_project_service`."""
 # With SO_REUSEPORT, two nodes could bind the same port and each receive some of the calls.
 _OPTIONS = (
     *CONNECTION_OPTIONS,
@@ -58,10 +65,11 @@ async def create_grpc_server(
     peer_methods: Mapping[str, grpc.RpcMethodHandler] | None = None,
     *,
     auditor: RpcAuditor | None = None,
+    get_context: ContextSource | None = None,
 ) -> grpc.aio.Server:
     """Create a server with the given services. The caller binds a port and starts it.
 
-    Without `auditor`, calls are neither limited nor recorded.
+    Without `auditor`, calls are neither limited nor recorded. Without `get_context`, no service acts in projects.
     """
     server = grpc.aio.server(
         interceptors=[_AuthInterceptor(authenticate, auditor)], options=(*_OPTIONS, *create_connection_limits())
@@ -70,6 +78,10 @@ async def create_grpc_server(
     if analysis:
         add_CodeAnalysisServiceServicer_to_server(analysis, server)  # type: ignore[no-untyped-call]
         services.append(ANALYSIS_SERVICE)
+    if get_context:
+        for descriptor, servicer in _PROJECT_SERVICES:
+            add_project_service(server, descriptor, servicer, get_context)
+            services.append(descriptor.full_name)
     if peer_methods:
         add_peer_methods(server, peer_methods)
         services.append(PEER_SERVICE)
@@ -111,6 +123,8 @@ class _AuthInterceptor(grpc.aio.ServerInterceptor):  # type: ignore[misc]
                 _authorize_method(principal, method)
         except IarnetError as error:
             return _create_rejection(error, RpcCall(method, principal, permission), self._auditor)
+        if permission:
+            ADMISSION.set(Admission(principal, *permission))
         if handler and handler.response_streaming and isinstance(principal, UserPrincipal):
             handler = _end_on_revocation(handler, principal)
         if handler and self._auditor:
@@ -129,7 +143,9 @@ class _AuthInterceptor(grpc.aio.ServerInterceptor):  # type: ignore[misc]
 def _authorize_method(principal: Principal, method: str) -> None:
     if method not in REQUIRED_PERMISSIONS:
         raise create_undeclared_error(method)
-    authorize(principal, *REQUIRED_PERMISSIONS[method])
+    action, resource = REQUIRED_PERMISSIONS[method]
+    if resource == _NODE or not principal.list_projects(action):
+        authorize(principal, action, resource)
 
 
 def _end_on_revocation(handler: grpc.RpcMethodHandler, principal: UserPrincipal) -> grpc.RpcMethodHandler:

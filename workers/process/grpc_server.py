@@ -2,9 +2,11 @@
 
 | port | callers | services |
 |---|---|---|
-| `peer_listen_addr`, outside a network | anyone | the plaintext exchange, and `CodeAnalysisService` with the token |
+| `peer_listen_addr`, outside a network | anyone | the plaintext exchange, and the API's services with a token |
 | `peer_listen_addr`, on a member | members, over mTLS | `PeerService` |
-| `grpc.analysis_listen_addr`, if set | holders of the token | `CodeAnalysisService`, which then is only here |
+| `grpc.analysis_listen_addr`, if set | holders of a token | the API's services, which then are only here |
+
+The API's services are `CodeAnalysisService` and those that act in projects.
 """
 
 import asyncio
@@ -15,12 +17,13 @@ from typing import TYPE_CHECKING
 import structlog
 
 from api.access import Authenticator
+from api.context import ApiContext
 from api.rate_limits import RateLimiter
 from iarnet.analysis_service.project_paths import ProjectPathResolver
 from iarnet.audit.log import AuditLog
 from iarnet.config.sections import SocketAddress, TlsSettings
 from iarnet.config.settings import Settings
-from iarnet.errors import InvalidConfig
+from iarnet.errors import InvalidConfig, PrerequisiteMissing
 from workers.wiring.analysis import run_builtin_analysis
 
 if TYPE_CHECKING:
@@ -38,6 +41,19 @@ _STOP_GRACE_S = 0.5
 log = structlog.get_logger()
 
 
+class LateApiContext:
+    """Holds the dependencies of the API, which are complete only after the gRPC servers have started."""
+
+    def __init__(self) -> None:
+        self.context: ApiContext | None = None
+
+    def get(self) -> ApiContext:
+        """Return the dependencies. Raises `PrerequisiteMissing` until they are set."""
+        if self.context is None:
+            raise PrerequisiteMissing("The node is starting.", hint="Retry in a few seconds.")
+        return self.context
+
+
 class GrpcServers:
     """Each `serve_` method runs one server until it is cancelled. A port in use is retried until it is free.
 
@@ -51,7 +67,9 @@ class GrpcServers:
         projects: ProjectPathResolver,
         authenticate: Authenticator,
         guards: RequestGuards | None = None,
+        api: LateApiContext | None = None,
     ) -> None:
+        self._api = api
         self._settings = settings
         self._projects = projects
         self._authenticate = authenticate
@@ -60,7 +78,7 @@ class GrpcServers:
         self._key_pair = _read_key_pair(settings.grpc_tls) if is_used else None
 
     async def serve_analysis(self) -> None:
-        """Serve `CodeAnalysisService` alone: on its own address, or else on the peer port."""
+        """Serve only the API's services: on their own address, or else on the peer port."""
         if address := self._settings.analysis_address:
             await self._serve_tokens(address, "grpc.analysis_listen_addr", {}, lambda _: None, with_analysis=True)
         elif address := self._settings.peer_address:
@@ -116,7 +134,10 @@ class GrpcServers:
 
         analysis = AnalysisServicer(self._projects, run_builtin_analysis) if with_analysis else None
         auditor = RpcAuditor(*self._guards) if self._guards else None
-        return lambda: create_grpc_server(self._authenticate, analysis, peer_methods, auditor=auditor)
+        get_context = self._api.get if self._api and with_analysis else None
+        return lambda: create_grpc_server(
+            self._authenticate, analysis, peer_methods, auditor=auditor, get_context=get_context
+        )
 
 
 @asynccontextmanager
@@ -125,14 +146,15 @@ async def run_grpc_server(
     projects: ProjectPathResolver,
     authenticate: Authenticator,
     guards: RequestGuards | None = None,
+    api: LateApiContext | None = None,
 ) -> AsyncIterator[None]:
-    """Serve only `CodeAnalysisService`, in the background, for the duration of the block.
+    """Serve only the API's services, in the background, for the duration of the block.
 
     Raises:
         InvalidConfig: The TLS files cannot be read.
     """
     async with run_in_background(
-        GrpcServers(settings, projects, authenticate, guards).serve_analysis(), "gRPC server"
+        GrpcServers(settings, projects, authenticate, guards, api).serve_analysis(), "gRPC server"
     ):
         yield
 

@@ -254,7 +254,9 @@ async def check_route(node: Node, operation: Operation, problems: list[str]) -> 
 
 async def check_rpcs(node: Node) -> list[str]:
     authenticate = create_authenticator(TOKEN, node.app.state.context.identity.verifier.authenticate)
-    server = await create_grpc_server(authenticate, CodeAnalysisServiceServicer())
+    server = await create_grpc_server(
+        authenticate, CodeAnalysisServiceServicer(), get_context=lambda: node.app.state.context
+    )
     port = server.add_insecure_port("127.0.0.1:0")
     await server.start()
     cells = {grpc.StatusCode.UNAUTHENTICATED: ".", grpc.StatusCode.PERMISSION_DENIED: "-"}

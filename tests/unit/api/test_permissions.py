@@ -50,8 +50,8 @@ async def guest(api_context: ApiContext) -> AsyncIterator[httpx.AsyncClient]:
 
 
 @pytest.fixture
-async def channel() -> AsyncIterator[grpc.aio.Channel]:
-    server = await create_grpc_server(authenticate, CodeAnalysisServiceServicer())
+async def channel(api_context: ApiContext) -> AsyncIterator[grpc.aio.Channel]:
+    server = await create_grpc_server(authenticate, CodeAnalysisServiceServicer(), get_context=lambda: api_context)
     port = server.add_insecure_port("127.0.0.1:0")
     await server.start()
     async with grpc.aio.insecure_channel(f"127.0.0.1:{port}") as opened:
