@@ -96,7 +96,7 @@ async def add_rule(
     "/{rule_id}",
     operation_id="removeFirewallRule",
     summary="Remove a firewall rule",
-    responses=error_responses(NotFound),
+    responses=error_responses(NotFound, Conflict),
     dependencies=[require("firewall.write", "app")],
 )
 async def remove_rule(

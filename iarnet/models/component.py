@@ -4,8 +4,8 @@ from typing import Annotated, Literal
 
 from pydantic import Field, StringConstraints
 
-from iarnet.models.base import STRICT_NUMBER, ComponentName, Value
-from iarnet.models.container import ContainerFile, ContainerOptions, HostName
+from iarnet.models.base import STRICT_NUMBER, AppName, ComponentName, Value
+from iarnet.models.container import ContainerFile, ContainerOptions, ContainerPath, HostName
 from iarnet.models.listen_address import HostIp
 from iarnet.models.resources import MIB, Resources
 from iarnet.models.scheduler import MAX_PRICE, FailureDomain, PolicyName, Spread
@@ -147,6 +147,15 @@ class Volume(Value):
     def is_exclusive(self) -> bool:
         """Whether an instance that mounts it must stop before its successor starts."""
         return not (self.read_only or self.concurrent)
+
+
+class SharedMount(Value):
+    """The volume `key` of the resource `resource`, which a binding mounts at `path` in another application."""
+
+    resource: AppName
+    key: str
+    path: ContainerPath
+    read_only: bool = False
 
 
 class ImageVolumes(Value):

@@ -89,11 +89,15 @@ _FIELDS: dict[FirewallRuleKind, tuple[tuple[str, ...], tuple[str, ...]]] = {
 
 
 class FirewallRule(FirewallRuleSpec):
-    """A stored rule of `app`. For `allow-app`, `port` is set, and `access_port` is its port at `GATEWAY_HOST`."""
+    """A stored rule of `app`. For `allow-app`, `port` is set, and `access_port` is its port at `GATEWAY_HOST`.
+
+    With `is_binding`, the rule is the network path of a resource binding, and exists for as long as that does.
+    """
 
     id: str = Field(examples=["restrict-sources.web.8080"])
     app: AppName
     access_port: int | None = None
+    is_binding: bool = False
     created_at: Timestamp
     created_by: str
 

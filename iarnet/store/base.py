@@ -49,6 +49,7 @@ from iarnet.store.firewall_repository import FirewallRepository
 from iarnet.store.group_repository import GroupRepository
 from iarnet.store.project_repository import ProjectRepository, RoleBindingRepository
 from iarnet.store.quota_repository import QuotaRepository
+from iarnet.store.resource_binding_repository import ResourceBindingRepository
 from iarnet.store.resource_repository import ManagedResourceRepository
 from iarnet.store.user_repository import AccessChanges, CredentialRepository, UserRepository
 
@@ -1066,6 +1067,10 @@ class Store(Protocol):
     @property
     def resources(self) -> ManagedResourceRepository:
         """Databases, stores and capacity that are resources of their own."""
+
+    @property
+    def resource_bindings(self) -> ResourceBindingRepository:
+        """The bindings of resources to applications."""
 
     @property
     def firewall(self) -> FirewallRepository:

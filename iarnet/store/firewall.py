@@ -25,7 +25,7 @@ class SqlFirewallRepository:
 
     async def add_rule(self, rule: FirewallRule, *, replace: bool = False) -> FirewallRule:
         """Check the rule against the others and upsert it in one transaction."""
-        return await self._database.write(lambda connection: _add_rule(connection, rule, replace=replace))
+        return await self._database.write(lambda connection: add_rule(connection, rule, replace=replace))
 
     async def list_rules(self, app: str | None = None, source_app: str | None = None) -> list[FirewallRule]:
         """Read the rules."""
@@ -39,6 +39,8 @@ class SqlFirewallRepository:
 
         def work(connection: Connection) -> None:
             increment_traffic_version(connection)
+            for rule in select_rows(connection, _RULES, app=app, id=id).scalars().all():
+                _require_own_rule(rule)
             if not delete_rows(connection, firewall_rules, app=app, id=id):
                 hint = f"List the rules with `iarnet firewall ls {app}`."
                 raise NotFound(f"{app} has no firewall rule {id!r}.", where=id, hint=hint)
@@ -66,10 +68,13 @@ class SqlFirewallRepository:
         await self._database.write(work)
 
 
-def _add_rule(connection: Connection, rule: FirewallRule, *, replace: bool) -> FirewallRule:
+def add_rule(connection: Connection, rule: FirewallRule, *, replace: bool) -> FirewallRule:
+    """Store a rule as `FirewallRepository.add_rule` does."""
     increment_traffic_version(connection)
     read_app(connection, rule.app)
     existing = {each.id: each for each in select_rows(connection, _RULES, app=rule.app).scalars()}
+    if rule.id in existing and not rule.is_binding:
+        _require_own_rule(existing[rule.id])
     if rule.id in existing and not replace:
         hint = "Pass --replace to change its sources." if rule.sources else "Nothing needs to be done."
         raise AlreadyExists(f"{rule.app} already has the firewall rule {rule.id}.", where=rule.id, hint=hint)
@@ -83,6 +88,12 @@ def _add_rule(connection: Connection, rule: FirewallRule, *, replace: bool) -> F
     values = {"source_app": rule.source_app, "rule": rule}
     upsert_row(connection, firewall_rules, {"app": rule.app, "id": rule.id}, values)
     return rule
+
+
+def _require_own_rule(rule: FirewallRule) -> None:
+    if rule.is_binding:
+        hint = f"To remove it, run `iarnet resources unbind {rule.app} {rule.source_app}`."
+        raise Conflict(f"The firewall rule {rule.id} belongs to a binding.", where=rule.id, hint=hint)
 
 
 def _select_access_port(connection: Connection, rule: FirewallRule) -> int:

@@ -26,7 +26,7 @@ class FirewallRepository(Protocol):
         ...
 
     async def delete_rule(self, app: str, id: str) -> None:
-        """Delete a rule. Raises `NotFound`."""
+        """Delete a rule. Raises `NotFound`, or `Conflict` if it belongs to a binding."""
         ...
 
     async def list_states(self, app: str | None = None, provider_id: str | None = None) -> list[FirewallState]:

@@ -4,7 +4,7 @@ from collections.abc import Callable
 
 from sqlalchemy import Connection, select
 
-from iarnet.errors import AlreadyExists, InvalidInput
+from iarnet.errors import AlreadyExists, Conflict, InvalidInput
 from iarnet.models.managed_resource import ManagedResource, resource_not_found_error
 from iarnet.models.project import ProjectFilter
 from iarnet.models.workload import is_task_app
@@ -12,8 +12,9 @@ from iarnet.store.app_names import claim_app_name, filter_by_project
 from iarnet.store.apps import find_app, require_not_adopted
 from iarnet.store.database import Database
 from iarnet.store.statements import delete_rows, select_rows, upsert_row
-from iarnet.store.tables import managed_resources
+from iarnet.store.tables import managed_resources, resource_bindings
 
+_BOUND_APPS = select(resource_bindings.c.app)
 _RESOURCES = select(managed_resources.c.resource).order_by(managed_resources.c.name)
 
 
@@ -54,6 +55,9 @@ class SqlManagedResourceRepository:
 
         def work(connection: Connection) -> ManagedResource:
             resource = read_resource(connection, name)
+            if apps := sorted(select_rows(connection, _BOUND_APPS, resource=name).scalars()):
+                hint = f"Unbind it first: `iarnet resources unbind {name} {apps[0]}`."
+                raise Conflict(f"Resource {name} is bound to {', '.join(apps)}.", where=name, hint=hint)
             return _write(connection, resource.model_copy(update={"is_deleting": True}))
 
         return await self._database.write_serializable(work)

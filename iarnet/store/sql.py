@@ -29,6 +29,7 @@ from iarnet.store.pools import SqlPoolRepository
 from iarnet.store.projects import SqlProjectRepository
 from iarnet.store.providers import SqlProviderRepository
 from iarnet.store.quotas import SqlQuotaRepository
+from iarnet.store.resource_bindings import SqlResourceBindingRepository
 from iarnet.store.revisions import SqlRevisionRepository
 from iarnet.store.role_bindings import SqlRoleBindingRepository
 from iarnet.store.scheduler import SqlSchedulerRepository
@@ -55,6 +56,7 @@ class SqlStore:
         self.role_bindings = SqlRoleBindingRepository(self.access_changes)
         self.apps = SqlAppRepository(database, clock)
         self.resources = SqlManagedResourceRepository(database)
+        self.resource_bindings = SqlResourceBindingRepository(database)
         self.app_details = SqlAppDetailsRepository(database)
         self.audit = SqlAuditRepository(database)
         self.deployments = SqlDeploymentRepository(database, clock)

@@ -40,6 +40,7 @@ from iarnet.models.pool import Pool
 from iarnet.models.preemption import Preemption
 from iarnet.models.provider import ProviderRegistration, ProviderState
 from iarnet.models.quota import Quota
+from iarnet.models.resource_binding import ResourceBinding
 from iarnet.models.sharing import PeerLease
 from iarnet.models.source import GitSource, SourceSnapshot
 from iarnet.models.task import Task, TaskLogLine
@@ -448,6 +449,14 @@ managed_resources = Table(
     Column("name", Text, primary_key=True),
     Column("project", Text, nullable=False, index=True),
     Column("resource", JsonDocument(ManagedResource), nullable=False),
+)
+
+resource_bindings = Table(
+    "resource_bindings",
+    metadata,
+    _app_key(),
+    Column("resource", Text, ForeignKey("managed_resources.name"), primary_key=True, index=True),
+    Column("binding", JsonDocument(ResourceBinding), nullable=False),
 )
 
 firewall_rules = Table(

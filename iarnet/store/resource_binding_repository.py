@@ -1,0 +1,34 @@
+"""The interface of the storage of resource bindings."""
+
+from typing import Protocol
+
+from iarnet.models.resource_binding import BindingPhase, ResourceBinding
+
+
+class ResourceBindingRepository(Protocol):
+    """The bindings of resources to applications. A binding is deleted with its application.
+
+    A binding with a port has an `allow-app` rule, which is added and deleted in the same transaction.
+    """
+
+    async def add(self, binding: ResourceBinding) -> ResourceBinding:
+        """Store a binding, and return it with its `access_port`. Adding the same binding again changes nothing.
+
+        Raises:
+            NotFound: The application or the resource does not exist.
+            AlreadyExists: The resource is already bound to the application.
+            Conflict: The resource is being deleted, or cannot be shared with its other bindings.
+        """
+        ...
+
+    async def list_bindings(self, app: str | None = None, resource: str | None = None) -> list[ResourceBinding]:
+        """Return the bindings, ordered by application and resource."""
+        ...
+
+    async def set_phase(self, app: str, resource: str, phase: BindingPhase) -> None:
+        """Change the phase of a binding. Raises `NotFound`."""
+        ...
+
+    async def delete(self, app: str, resource: str) -> None:
+        """Delete a binding, if it exists."""
+        ...

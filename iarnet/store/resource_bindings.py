@@ -1,0 +1,93 @@
+"""SQL storage of resource bindings."""
+
+from sqlalchemy import Connection, select
+
+from iarnet.errors import AlreadyExists, Conflict
+from iarnet.models.firewall import FirewallRule, FirewallRuleSpec
+from iarnet.models.resource_binding import BindingPhase, ResourceBinding, binding_not_found_error
+from iarnet.models.resource_type import RESOURCE_COMPONENT
+from iarnet.store.apps import read_app
+from iarnet.store.database import Database
+from iarnet.store.firewall import add_rule
+from iarnet.store.managed_resources import read_resource
+from iarnet.store.statements import delete_rows, select_rows, upsert_row
+from iarnet.store.tables import firewall_rules, resource_bindings
+from iarnet.store.traffic import increment_traffic_version
+
+_BINDINGS = select(resource_bindings.c.binding)
+
+
+class SqlResourceBindingRepository:
+    """SQL implementation of `ResourceBindingRepository`."""
+
+    def __init__(self, database: Database) -> None:
+        self._database = database
+
+    async def add(self, binding: ResourceBinding) -> ResourceBinding:
+        """Check the resource and its other bindings, and insert the rows in one serializable transaction."""
+        return await self._database.write_serializable(lambda connection: _add(connection, binding))
+
+    async def list_bindings(self, app: str | None = None, resource: str | None = None) -> list[ResourceBinding]:
+        """Read the bindings."""
+        return await self._database.read(lambda connection: _list(connection, app, resource))
+
+    async def set_phase(self, app: str, resource: str, phase: BindingPhase) -> None:
+        """Read and write the row in one serializable transaction."""
+
+        def work(connection: Connection) -> None:
+            if not (found := _list(connection, app, resource)):
+                raise binding_not_found_error(app, resource)
+            _write(connection, found[0].model_copy(update={"phase": phase}))
+
+        await self._database.write_serializable(work)
+
+    async def delete(self, app: str, resource: str) -> None:
+        """Delete the binding and its rule in one transaction."""
+
+        def work(connection: Connection) -> None:
+            increment_traffic_version(connection)
+            for binding in _list(connection, app, resource):
+                if binding.port:
+                    delete_rows(connection, firewall_rules, app=resource, id=_build_rule(binding).id)
+                delete_rows(connection, resource_bindings, app=app, resource=resource)
+
+        await self._database.write(work)
+
+
+def _list(connection: Connection, app: str | None, resource: str | None) -> list[ResourceBinding]:
+    found: list[ResourceBinding] = [*select_rows(connection, _BINDINGS, app=app, resource=resource).scalars()]
+    return sorted(found, key=lambda binding: (binding.app, binding.resource))
+
+
+def _add(connection: Connection, binding: ResourceBinding) -> ResourceBinding:
+    increment_traffic_version(connection)
+    app, name = binding.app, binding.resource
+    read_app(connection, app)
+    if read_resource(connection, name).is_deleting:
+        raise Conflict(f"Resource {name} is being deleted.", where=name, hint="Bind another resource.")
+    others = _list(connection, None, name)
+    if existing := next((each for each in others if each.app == app), None):
+        if existing.model_copy(update={"access_port": None}) == binding:
+            return existing
+        hint = f"To change the binding, first run `iarnet resources unbind {name} {app}`."
+        raise AlreadyExists(f"{name} is already bound to {app}.", where=name, hint=hint)
+    for other in others:
+        if reason := binding.find_conflict(other):
+            hint = f"Bind another resource, or run `iarnet resources unbind {name} {other.app}`."
+            raise Conflict(f"{name} is bound to {other.app}, and {reason}.", where=name, hint=hint)
+    if binding.port:
+        rule = add_rule(connection, _build_rule(binding), replace=True)
+        binding = binding.model_copy(update={"access_port": rule.access_port})
+    _write(connection, binding)
+    return binding
+
+
+def _build_rule(binding: ResourceBinding) -> FirewallRule:
+    spec = FirewallRuleSpec(kind="allow-app", source_app=binding.app, component=RESOURCE_COMPONENT, port=binding.port)
+    origin = binding.model_dump(include={"created_at", "created_by"})
+    return FirewallRule(**dict(spec), **origin, id=spec.derive_id(), app=binding.resource, is_binding=True)
+
+
+def _write(connection: Connection, binding: ResourceBinding) -> None:
+    key = {"app": binding.app, "resource": binding.resource}
+    upsert_row(connection, resource_bindings, key, {"binding": binding})
