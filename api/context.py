@@ -21,6 +21,7 @@ from iarnet.control.adoption import AdoptionService
 from iarnet.gateway.base import Gateway
 from iarnet.groups.service import GroupService
 from iarnet.identity.services import IdentityServices
+from iarnet.managed.catalog import ResourceCatalog
 from iarnet.models.analysis import Analysis
 from iarnet.models.provider import ProviderHealth, ProviderInspection, ProviderRegistration
 from iarnet.models.scheduler import PolicyName
@@ -94,6 +95,7 @@ class ApiContext:
     list_refs: Callable[[GitSource], Awaitable[RemoteRefs]] | None = None
     code: CodeRepository | None = None
     images: ImageCatalog | None = None
+    resource_catalog: ResourceCatalog = field(default_factory=ResourceCatalog)
     network: NetworkControl | None = None
     membership: "Membership | None" = None
     leases: LeaseService | None = None

@@ -52,6 +52,7 @@ from iarnet.gateway.composite import CompositeGateway
 from iarnet.gateway.mesh import GatewayMesh
 from iarnet.gateway.refresh_loop import run_gateway_refresh_loop
 from iarnet.identity.verifier import CredentialVerifier
+from iarnet.managed.catalog import ResourceCatalog, load_catalog
 from iarnet.metering.record_exchange import RecordExchange
 from iarnet.models.resources import ProviderLimits, Resources
 from iarnet.monitoring.host_monitor import HostMonitor
@@ -158,6 +159,7 @@ class NodeAdapters:
     peer_providers: PeerProviderSupervisor
     control: NodeControl
     clusters: NodeClusters
+    resource_catalog: ResourceCatalog
     log: LogBuffer
 
 
@@ -512,6 +514,7 @@ async def _create_adapters(stack: AsyncExitStack, settings: Settings, environmen
         peer_providers,
         control,
         clusters,
+        load_catalog(settings.resources.type_dir, settings.resources.plugins),
         log_buffer,
     )
 
@@ -748,6 +751,7 @@ def _create_api_context(
         list_refs=adapters.sources.list_refs,
         code=GitCodeRepository(adapters.sources),
         images=adapters.builder,
+        resource_catalog=adapters.resource_catalog,
         network=network,
         leases=adapters.sharing.leases if network else None,
         adoption=adapters.control.adoption if network else None,

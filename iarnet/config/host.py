@@ -1,4 +1,4 @@
-"""The `resources` section: what a node measures on its host."""
+"""The keys of the `resources` section that say what a node measures on its host."""
 
 from pydantic import Field
 

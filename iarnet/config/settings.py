@@ -21,10 +21,10 @@ from iarnet.config.auth import AuthSettings
 from iarnet.config.devices import DeviceList
 from iarnet.config.discovery import DiscoverySettings
 from iarnet.config.gossip import GossipSettings
-from iarnet.config.host import HostMonitorSettings
 from iarnet.config.kubernetes import KubernetesSettings
 from iarnet.config.network import NetworkSettings
 from iarnet.config.rate_limits import ProxyNetwork, RateLimitSettings
+from iarnet.config.resources import ResourceSettings
 from iarnet.config.scheduler import SchedulerSettings
 from iarnet.config.sections import (
     AnalysisSettings,
@@ -112,7 +112,7 @@ class Settings(Value):
         description="devices that NVML does not report, each with `id`, `kind`, `model`, `memory` and `paths`",
     )
     agent: AgentSettings = AgentSettings()
-    resources: HostMonitorSettings = HostMonitorSettings()
+    resources: ResourceSettings = ResourceSettings()
     resource_limits: ResourceLimits = ResourceLimits()
     system_reserve: SystemReservedResources = SystemReservedResources()
     logging: LoggingSettings = LoggingSettings()

@@ -1,16 +1,19 @@
 """Databases, stores and capacity as resources of their own (decision 0178)."""
 
-from typing import Literal
+from typing import Annotated, Literal
+
+from pydantic import StringConstraints
 
 from iarnet.errors import NotFound
 from iarnet.models.access import SYSTEM_ACTOR
-from iarnet.models.base import AppName, Timestamp, Value
+from iarnet.models.base import AppName, ComponentName, Timestamp, Value
 from iarnet.models.project import DEFAULT_PROJECT
 
 ManagedKind = Literal["template", "external", "capacity", "plugin"]
 """What stands behind a resource: an application of the same name, a URL, an allocation, or a plugin's code."""
 
 ResourceConfig = dict[str, bool | int | float | str]
+_PlacementName = Annotated[str, StringConstraints(pattern=r"^[^\x00-\x20\x7f,]{1,255}$")]
 
 
 class ResourceHealth(Value):
@@ -21,6 +24,14 @@ class ResourceHealth(Value):
     since: Timestamp
 
 
+class ResourcePlacement(Value):
+    """Where a resource is created. Null restricts nothing."""
+
+    provider: _PlacementName | None = None
+    region: _PlacementName | None = None
+    pool: ComponentName | None = None
+
+
 class ManagedResource(Value):
     """A database, a store or capacity. Resources and applications share one name space.
 
@@ -29,7 +40,7 @@ class ManagedResource(Value):
         settings: The value of every setting of its type, including defaults.
         url: The address of an external resource or a plugin's, without the password. See `password_secret`.
         has_password: Whether `url` had a password.
-        allows_local: Whether `url` may name the node's own machine, because an administrator has registered it.
+        allows_local: Whether `url` may name the node's machine or a private network, as an administrator's may.
         configured_by: The node whose configuration file declares it, if any.
         allocation_id: The allocation that holds its capacity.
         is_deleting: Its deletion has begun, so nothing may be bound to it.
@@ -40,6 +51,7 @@ class ManagedResource(Value):
     kind: ManagedKind = "template"
     type: str
     settings: ResourceConfig = {}
+    placement: ResourcePlacement = ResourcePlacement()
     url: str = ""
     has_password: bool = False
     allows_local: bool = False

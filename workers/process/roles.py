@@ -2,7 +2,6 @@
 
 from typing import Literal
 
-from iarnet.config.host import HostMonitorSettings
 from iarnet.config.settings import Settings, get_config_value, list_config_keys
 from iarnet.errors import InvalidConfig
 
@@ -26,7 +25,7 @@ def apply_process_role(settings: Settings, role: ProcessRole) -> Settings:
 
     Raises:
         InvalidConfig: The role is `api` or `worker`, but Temporal or the database is not shared, or a setting of
-            the network of nodes is set. A worker also refuses `resources`.
+            the network of nodes is set. A worker also refuses most of `resources`.
     """
     if role == "node":
         return settings
@@ -34,7 +33,7 @@ def apply_process_role(settings: Settings, role: ProcessRole) -> Settings:
     _require(settings.shares_store, role, "database_url", "the shared database (postgresql://…)")
     _reject_network_settings(settings, role)
     if role == "worker":
-        _reject_host_monitor_settings(settings)
+        _reject_monitor_settings(settings)
         return settings
     return settings.model_copy(
         update={
@@ -58,12 +57,12 @@ def _reject_network_settings(settings: Settings, role: ProcessRole) -> None:
             )
 
 
-def _reject_host_monitor_settings(settings: Settings) -> None:
-    if settings.resources != HostMonitorSettings():
+def _reject_monitor_settings(settings: Settings) -> None:
+    if settings.resources.model_dump(exclude_defaults=True, exclude={"type_dir", "plugins"}):
         raise InvalidConfig(
-            "`resources` has no effect in `iarnet worker`, which has no API to report its host.",
+            "`resources` has no effect in `iarnet worker`, which monitors neither its host nor external resources.",
             where="resources",
-            hint="Remove the section, or run a complete node with `iarnet up`.",
+            hint="Keep only `type_dir` and `plugins` in the section, or run a complete node with `iarnet up`.",
         )
 
 

@@ -1,0 +1,1 @@
+"""Managed resources: creating them, registering existing ones, and checking their health."""
