@@ -210,6 +210,7 @@ class ReconcileActivities:
             published=await self._list_published_apps(provider_id, {service.app for service in services}),
             secrets=secrets,
             apps_with_volumes=await self._apps_with_volumes() if secrets else (),
+            helpers={helper.name for helper in await store.volume_helpers.list_helpers()},
         )
 
     async def _list_published_apps(self, provider_id: str, apps: Iterable[str]) -> set[str]:

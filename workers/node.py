@@ -79,6 +79,7 @@ from iarnet.sources.code_repository import GitCodeRepository
 from iarnet.sources.git import GitSourceStore
 from iarnet.store.factory import open_store
 from iarnet.store.sql import SqlStore
+from iarnet.volumes.lifecycle import VolumeHelpers
 from workers import pools
 from workers.pools import ActivityGroups
 from workers.process import data_directory, node_mode, roles
@@ -112,6 +113,7 @@ from workers.wiring.relays import NodeRelays
 from workers.wiring.remote_gateways import RemoteGateways, get_gateway_image
 from workers.wiring.sharing import NodeSharing
 from workers.wiring.tasks import NodeTasks
+from workers.wiring.volumes import run_volume_janitor
 
 if TYPE_CHECKING:
     from workers.wiring.network import NetworkService
@@ -161,6 +163,11 @@ class NodeAdapters:
     clusters: NodeClusters
     resource_catalog: ResourceCatalog
     log: LogBuffer
+
+    @property
+    def volume_helpers(self) -> VolumeHelpers:
+        """Access to the data of volumes."""
+        return VolumeHelpers(self.store, self.providers, self.builder, self.owner)
 
 
 def main(loaded: LoadedSettings, environ: Mapping[str, str], role: ProcessRole = "node") -> None:
@@ -350,6 +357,8 @@ async def _start_workers(
     watches = await _recover(settings, role, adapters.store, watch_activities, client, recovery)
     await adapters.sharing.leases.recover()
     await stack.enter_async_context(run_in_background(tasks.run(), "tasks"))
+    janitor = run_volume_janitor(adapters.volume_helpers, client, settings.node_name)
+    await stack.enter_async_context(run_in_background(janitor, "volume janitor"))
     reclaimer = create_reclaimer(adapters.store, watch_activities, client, settings.node_name, utc_now)
     await stack.enter_async_context(run_in_background(reclaimer.run(), "quotas"))
     return watches

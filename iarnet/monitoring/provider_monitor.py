@@ -17,6 +17,7 @@ from iarnet.models.activity_io import ProviderEventBatch
 from iarnet.models.instance import Instance
 from iarnet.models.provider import ProviderEvent, ProviderEventKind, ProviderHealth, ProviderState, ProviderStatus
 from iarnet.models.resources import Capacity, ProviderLimits, Resources
+from iarnet.models.volume_helper import is_volume_helper
 from iarnet.models.workload import is_task_app
 from iarnet.monitoring.liveness import LivenessProber
 from iarnet.monitoring.platform_restarts import PlatformRestartReporter
@@ -206,7 +207,7 @@ class ProviderMonitor:
 
     async def _consume_events(self) -> None:
         async for event in self.provider.events(self._owner):
-            if is_task_app(event.instance.app):  # its workflow follows it
+            if is_task_app(event.instance.app) or is_volume_helper(event.instance.name):  # its workflow follows it
                 continue
             if self.provider.info.node_id and not await self._is_recorded(event.instance):
                 continue

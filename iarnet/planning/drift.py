@@ -14,6 +14,7 @@ from iarnet.models.instance import Instance
 from iarnet.models.lease import HostPort, Lease
 from iarnet.models.reconciliation import DriftFinding, ManagedObject
 from iarnet.models.traffic import Endpoint, Service
+from iarnet.models.volume_helper import is_volume_helper
 from iarnet.planning.failover import has_successor
 
 _DEPLOYED_STATUSES = ("running", "degraded", "failed")
@@ -40,6 +41,7 @@ class StoreSnapshot:
         published: Applications with a component whose entry provider is this one.
         secrets: Applications that have generated secrets.
         apps_with_volumes: Applications with volumes on any provider, or None if that cannot be determined now.
+        helpers: Names of the recorded volume helpers.
     """
 
     provider_id: str
@@ -57,6 +59,7 @@ class StoreSnapshot:
     published: Collection[str] = ()
     secrets: Collection[str] = ()
     apps_with_volumes: Collection[str] | None = None
+    helpers: Collection[str] = ()
 
     def is_settled(self, app: str) -> bool:
         """Return whether no change to the application was running while the provider was queried."""
@@ -139,9 +142,11 @@ def _all_findings(
 def _instance_findings(stored: StoreSnapshot, resources: Iterable[ManagedObject]) -> Iterator[DriftFinding]:
     for resource in resources:
         instance = resource.instance
-        if instance is None or _is_recorded_elsewhere(stored, instance):
+        if instance is None or _is_recorded_elsewhere(stored, instance) or resource.name in stored.helpers:
             continue
-        if _is_sole_unrecorded(stored, resource, instance):
+        if is_volume_helper(resource.name):
+            yield _resource_finding(resource, "remove", "no move or backup uses this helper")
+        elif _is_sole_unrecorded(stored, resource, instance):
             yield _resource_finding(resource, "heal", f"no recorded instance of {resource.app} covers this replica")
         elif reason := _removal_reason(stored, resource, instance):
             yield _resource_finding(resource, "remove", reason)

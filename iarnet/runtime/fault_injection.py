@@ -83,6 +83,8 @@ FAULT_POINTS = MappingProxyType(
         "task.collected": "outputs of a task stored, but not recorded in the task",
         "task.decided": "outcome stored, instance not removed",
         "task.removed": "instance removed, lease not released",
+        # Copying volumes.
+        "helper.started": "volume helper running, but not used yet",
         # Issuing certificates.
         "key.stored": "private key stored, certificate not stored",
         "certificate.recorded": "certificate stored but not served by the gateway",

@@ -47,6 +47,7 @@ from iarnet.store.audit_repository import AuditRepository
 from iarnet.store.cost_repository import CostRepository
 from iarnet.store.firewall_repository import FirewallRepository
 from iarnet.store.group_repository import GroupRepository
+from iarnet.store.move_repository import MoveRepository, VolumeHelperRepository
 from iarnet.store.project_repository import ProjectRepository, RoleBindingRepository
 from iarnet.store.quota_repository import QuotaRepository
 from iarnet.store.resource_binding_repository import ResourceBindingRepository
@@ -996,6 +997,14 @@ class Store(Protocol):
     @property
     def usage(self) -> UsageRepository:
         """Current and past usage."""
+
+    @property
+    def moves(self) -> MoveRepository:
+        """Moves of components."""
+
+    @property
+    def volume_helpers(self) -> VolumeHelperRepository:
+        """The instances through which the node reaches volumes."""
 
     @property
     def volumes(self) -> VolumeRepository:

@@ -22,6 +22,7 @@ from iarnet.store.installation import SqlInstallationRepository
 from iarnet.store.instances import SqlInstanceRepository
 from iarnet.store.ledger import SqlResourceLedger
 from iarnet.store.managed_resources import SqlManagedResourceRepository
+from iarnet.store.moves import SqlMoveRepository, SqlVolumeHelperRepository
 from iarnet.store.peer_leases import SqlPeerLeaseRepository
 from iarnet.store.peers import SqlPeerRepository
 from iarnet.store.placements import SqlPlacementRepository
@@ -65,6 +66,8 @@ class SqlStore:
         self.instances = SqlInstanceRepository(database, clock)
         self.usage = SqlUsageRepository(database)
         self.volumes = SqlVolumeRepository(database)
+        self.volume_helpers = SqlVolumeHelperRepository(database)
+        self.moves = SqlMoveRepository(database)
         self.providers = SqlProviderRepository(database, clock)
         self.pools = SqlPoolRepository(database)
         self.scheduler = SqlSchedulerRepository(database)

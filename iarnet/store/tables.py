@@ -33,6 +33,7 @@ from iarnet.models.group import GroupEntry
 from iarnet.models.host import HOST_METRICS
 from iarnet.models.instance import Instance, InstanceSpec
 from iarnet.models.managed_resource import ManagedResource
+from iarnet.models.move import Move
 from iarnet.models.network import AdvertisedProvider, Peer
 from iarnet.models.peer_feed import PeerChange
 from iarnet.models.plan import Plan
@@ -49,6 +50,7 @@ from iarnet.models.task_template import TaskTemplate
 from iarnet.models.traffic import Endpoint, Route, Service
 from iarnet.models.usage import METRICS, UsageReport
 from iarnet.models.user import TokenScope
+from iarnet.models.volume_helper import VolumeHelper
 from iarnet.models.workflow_io import ChangeRequest
 from iarnet.store.columns import JsonDocument, UtcDateTime
 
@@ -273,6 +275,23 @@ volumes = Table(
     Column("key", Text, primary_key=True),
     Column("provider_id", Text, primary_key=True),
     Column("epoch", BigInteger, nullable=False),
+)
+
+volume_helpers = Table(
+    "volume_helpers",
+    metadata,
+    Column("name", Text, primary_key=True),
+    Column("helper", JsonDocument(VolumeHelper), nullable=False),
+)
+
+moves = Table(
+    "moves",
+    metadata,
+    Column("id", Text, primary_key=True),
+    Column("app", Text, ForeignKey("apps.name", ondelete="CASCADE"), nullable=False, index=True),
+    Column("started_at", UtcDateTime, nullable=False),
+    Column("is_open", Boolean, nullable=False, index=True),
+    Column("move", JsonDocument(Move), nullable=False),
 )
 
 registrations = Table(

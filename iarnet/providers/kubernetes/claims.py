@@ -5,6 +5,7 @@ from collections.abc import Iterable
 from iarnet.errors import Conflict, VolumeUnavailable
 from iarnet.models.instance import InstanceSpec
 from iarnet.models.volume import parse_image_volume_key
+from iarnet.models.volume_helper import get_component_path, is_volume_helper
 from iarnet.providers.container_inputs import VolumeMount, list_volume_mounts, normalize_path
 from iarnet.providers.kubernetes import kinds
 from iarnet.providers.kubernetes.cluster import Cluster, format_describe_command, is_terminating
@@ -23,7 +24,9 @@ async def list_claim_mounts(
 
     In that case the paths of the replica's existing claims are used, so that it does not start without its data.
     """
-    if image_paths is None:
+    if is_volume_helper(spec.name):
+        image_paths = ()
+    elif image_paths is None:
         claims = (await cluster.watch(kinds.PERSISTENT_VOLUME_CLAIM)).list(labels=cluster.names.selector(spec.app))
         image_paths = [
             *spec.image_volumes.keys,
@@ -35,7 +38,7 @@ async def list_claim_mounts(
         ]
     # An empty claim would hide the code that the image has at these paths.
     code_paths = {normalize_path(path) for path in spec.container.code_volumes}
-    return list_volume_mounts(spec, {normalize_path(path) for path in image_paths} - code_paths)
+    return list_volume_mounts(spec, {normalize_path(path) for path in image_paths if path} - code_paths)
 
 
 async def ensure_claim(cluster: Cluster, spec: InstanceSpec, mount: VolumeMount) -> None:
@@ -48,7 +51,7 @@ async def ensure_claim(cluster: Cluster, spec: InstanceSpec, mount: VolumeMount)
     names, options, key = cluster.names, cluster.options, mount.key
     namespace, name = names.namespace(spec.app), names.claim(spec.app, key)
     labels = names.labels(spec.app, key.partition("/")[0])
-    annotations = {NAME_ANNOTATION: key, _PATH_ANNOTATION: mount.path}
+    annotations = {NAME_ANNOTATION: key, _PATH_ANNOTATION: get_component_path(spec.name, mount.path)}
     manifest = {
         "apiVersion": "v1",
         "kind": "PersistentVolumeClaim",

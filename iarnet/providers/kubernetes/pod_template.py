@@ -118,7 +118,8 @@ def build_pod_template(
         "tolerations": options.pod_tolerations,
         "affinity": _build_affinity(spec, names),
     }
-    volume_labels = {names.volume_label(spec.app, key): "mounted" for key in _list_declared_keys(spec)}
+    # Image volumes have the label too, so that a volume helper is scheduled next to the pod that mounts them.
+    volume_labels = {names.volume_label(spec.app, key): "mounted" for key in (*_list_declared_keys(spec), *claims)}
     # As real labels or annotations, a repository's could select foreign Services or configure the cluster's add-ons.
     user_labels = {"iarnet.labels": json.dumps(spec.container.labels)} if spec.container.labels else {}
     metadata = {

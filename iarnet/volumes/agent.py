@@ -1,0 +1,535 @@
+"""The program that runs in a volume helper: `agent.py COMMAND STATE_DIRECTORY ROOT…`.
+
+It imports only the standard library, because it is copied into a stock Python image. Each root is a mounted volume.
+
+Both stdin and stdout carry *frames*: a type byte, a 32-bit length and that much data. The input ends with an `END`
+frame, and the output with a `RESULT` frame of JSON. The program then waits for its stdin to close, because an engine
+may drop the unread output of a process that has exited. A truncated stream is therefore never taken for a whole one.
+
+A copy transfers only the changed blocks. The target's `index` goes to the source's `load`, and the source's `send`
+goes to the target's `receive`. Every pass reads all data, because file times miss writes through a memory mapping.
+"""
+
+import ctypes
+import errno
+import fcntl
+import hashlib
+import json
+import os
+import shutil
+import sqlite3
+import stat
+import struct
+import subprocess
+import sys
+import threading
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import closing, suppress
+from itertools import groupby
+from pathlib import Path
+from typing import Any
+
+FRAME_HEADER = struct.Struct(">cL")
+DATA, END, RESULT, KEEPALIVE = b"d", b"e", b"r", b"k"
+MAX_FRAME_BYTES = 1 << 20
+
+_KEEPALIVE_INTERVAL_S = 5.0
+_MESSAGE_HEADER = struct.Struct(">LL")
+_BLOCK_BYTES = 16 << 10
+_SEGMENT_BYTES = 256 * _BLOCK_BYTES
+_DIGEST_BYTES = 16
+_ZERO_BLOCK, _ZERO_DIGEST = bytes(_BLOCK_BYTES), bytes(_DIGEST_BYTES)
+_ZERO_SEGMENT_DIGESTS = _ZERO_DIGEST * (_SEGMENT_BYTES // _BLOCK_BYTES)
+# The other namespaces belong to the host's security modules, or need capabilities that a helper lacks.
+_ATTRIBUTE_PREFIXES = ("user.", "system.posix_acl_")
+_KINDS = {stat.S_IFDIR: "directory", stat.S_IFREG: "file", stat.S_IFLNK: "symlink", stat.S_IFIFO: "fifo"}
+# What a running program causes by removing or replacing a file during a pass.
+_RACES = (errno.ENOENT, errno.ENOTDIR, errno.ELOOP, errno.EINVAL, errno.ENODATA, errno.ESTALE)
+_TAR = ("tar", "--numeric-owner", "--acls", "--xattrs", "--xattrs-include=user.*", "--file=-")
+
+Entry = dict[str, Any]
+"""A directory, file or link. `path` starts with the number of its root."""
+
+
+class RefusalError(Exception):
+    """A failure that a retry would not fix."""
+
+
+class Channel:
+    """The framed stdin and stdout, and messages of a JSON header and a payload on top of them."""
+
+    def __init__(self) -> None:
+        self._input, self._output = bytearray(), bytearray()
+        self._has_ended = False
+        self._lock = threading.Lock()
+
+    def send_frame(self, kind: bytes, data: bytes | bytearray = b"") -> None:
+        """Write one frame at once."""
+        with self._lock:
+            sys.stdout.buffer.write(FRAME_HEADER.pack(kind, len(data)) + data)
+            sys.stdout.buffer.flush()
+
+    def write(self, data: bytes) -> None:
+        """Buffer output data, and send the frames that are full."""
+        self._output += data
+        while len(self._output) >= MAX_FRAME_BYTES:
+            self.send_frame(DATA, self._output[:MAX_FRAME_BYTES])
+            del self._output[:MAX_FRAME_BYTES]
+
+    def finish(self, result: dict[str, Any]) -> None:
+        """Send the buffered data and the result."""
+        self.send_frame(DATA, self._output)
+        self.send_frame(RESULT, json.dumps(result).encode())
+
+    def read(self, size: int) -> bytes:
+        """Return `size` bytes of input, or fewer at its end. Raises `EOFError` if it was cut off."""
+        while len(self._input) < size and not self._has_ended:
+            kind, length = FRAME_HEADER.unpack(_require_size(sys.stdin.buffer.read, FRAME_HEADER.size))
+            self._input += _require_size(sys.stdin.buffer.read, length)
+            self._has_ended = kind == END
+        data = bytes(self._input[:size])
+        del self._input[:size]
+        return data
+
+    def send_message(self, header: Entry, payload: bytes = b"") -> None:
+        """Write a message."""
+        encoded = json.dumps(header).encode()
+        self.write(_MESSAGE_HEADER.pack(len(encoded), len(payload)) + encoded + payload)
+
+    def receive_messages(self) -> Iterator[tuple[Entry, bytes]]:
+        """Yield the header and payload of each message until the input ends."""
+        while sizes := self.read(_MESSAGE_HEADER.size):
+            header_size, payload_size = _MESSAGE_HEADER.unpack(sizes)
+            yield json.loads(_require_size(self.read, header_size)), _require_size(self.read, payload_size)
+
+
+class Checksum:
+    """The SHA-256 of a tree's names, content, links, owners, modes, attributes and times in whole seconds."""
+
+    def __init__(self) -> None:
+        self._hash = hashlib.sha256()
+        self._files = self._size_bytes = 0
+
+    def add_entry(self, entry: Entry) -> None:
+        """Add the next entry of the walk."""
+        fields = {key: value for key, value in entry.items() if key not in ("names", "version")}
+        self._hash.update(json.dumps(fields | {"mtime_ns": entry["mtime_ns"] // 10**9}, sort_keys=True).encode())
+        self._files += entry["kind"] == "file"
+        self._size_bytes += entry.get("size", 0)
+
+    def add_segment(self, offset: int, digests: bytes) -> None:
+        """Add a segment of the last entry. A hole and written zeros are the same."""
+        if digests != _ZERO_SEGMENT_DIGESTS:
+            self._hash.update(offset.to_bytes(8, "big") + digests)
+
+    def summarize(self) -> dict[str, Any]:
+        """Return the fields of `VolumeChecksum`."""
+        return {"sha256": self._hash.hexdigest(), "files": self._files, "size_bytes": self._size_bytes}
+
+
+class Agent:
+    """The commands. Each returns its result."""
+
+    def __init__(self, channel: Channel, state: Path, roots: Sequence[str]) -> None:
+        self._channel = channel
+        self._state = state
+        self._roots = roots
+
+    def measure(self) -> dict[str, Any]:
+        """Return the bytes that the files occupy, and the least that is free for any root."""
+        used = 0
+        for entry, descriptor in walk_roots(self._roots):
+            used += os.fstat(descriptor).st_blocks * 512 if entry["kind"] == "file" else 0
+        return {"used_bytes": used, "free_bytes": min(shutil.disk_usage(root).free for root in self._roots)}
+
+    def checksum(self) -> dict[str, Any]:
+        """Read everything, and return its checksum."""
+        checksum = Checksum()
+        for entry, descriptor in walk_roots(self._roots):
+            checksum.add_entry(entry)
+            for offset in _list_segments(descriptor, entry.get("size", 0)):
+                checksum.add_segment(offset, _hash_blocks(_read_segment(descriptor, offset, entry["size"])))
+        return checksum.summarize()
+
+    def seal(self) -> dict[str, Any]:
+        """Refuse all later writes through this helper, and return the checksum."""
+        with self._lock_for_writing(may_be_sealed=True):
+            (self._state / "sealed").touch()
+        return self.checksum()
+
+    def index(self) -> dict[str, Any]:
+        """Write the digests of all blocks. Offset -1 says that a file exists."""
+        for entry, descriptor in walk_roots(self._roots):
+            if entry["kind"] == "file":
+                self._channel.send_message({"path": entry["path"], "offset": -1})
+                for offset in _list_segments(descriptor, entry["size"]):
+                    digests = _hash_blocks(_read_segment(descriptor, offset, entry["size"]))
+                    self._channel.send_message({"path": entry["path"], "offset": offset}, digests)
+        return {}
+
+    def load(self) -> dict[str, Any]:
+        """Store the target's index for the next `send`."""
+        partial = self._state / f"index.{os.getpid()}"
+        with closing(sqlite3.connect(partial)) as index:
+            index.executescript(
+                "PRAGMA journal_mode = OFF; PRAGMA synchronous = OFF;"
+                "CREATE TABLE segments (path BLOB, start INTEGER, digests BLOB, PRIMARY KEY (path, start))"
+            )
+            rows = ((os.fsencode(h["path"]), h["offset"], data) for h, data in self._channel.receive_messages())
+            index.executemany("INSERT INTO segments VALUES (?, ?, ?)", rows)
+            index.commit()
+        partial.replace(self._state / "index")
+        return {}
+
+    def send(self) -> dict[str, Any]:
+        """Write every entry, and the blocks that differ from the loaded index, which is then outdated."""
+        checksum, versions, sent_bytes = Checksum(), hashlib.sha256(), 0
+        path = (self._state / "index").replace(self._state / f"index.{os.getpid()}")
+        try:
+            with closing(sqlite3.connect(path)) as index:
+                for entry, descriptor in walk_roots(self._roots):
+                    checksum.add_entry(entry)
+                    versions.update(entry["version"].encode())
+                    if entry["kind"] == "file":
+                        sent_bytes += self._send_file(index, entry, descriptor, checksum)
+                    else:
+                        self._channel.send_message(entry)
+        finally:
+            path.unlink()
+        versions_now = hashlib.sha256()
+        for entry, _ in walk_roots(self._roots):
+            versions_now.update(entry["version"].encode())
+        is_stable = versions.digest() == versions_now.digest()
+        return {"checksum": checksum.summarize(), "sent_bytes": sent_bytes, "is_stable": is_stable}
+
+    def receive(self) -> dict[str, Any]:
+        """Make the roots equal to what `send` describes, and flush them to the disk."""
+        with self._lock_for_writing():
+            writer = _TreeWriter(self._roots)
+            for header, payload in self._channel.receive_messages():
+                if "kind" in header:
+                    writer.add_entry(header)
+                else:
+                    writer.write_data(header["offset"], payload)
+            writer.finish()
+            self._flush()
+        return {}
+
+    def export(self) -> dict[str, Any]:
+        """Write the first root as a POSIX tar archive. The result tells whether no file changed meanwhile."""
+        options = ("--create", "--format=posix", "--sparse", "--sort=name", "--pax-option=delete=atime,delete=ctime")
+        with self._start_tar(options, stdout=subprocess.PIPE) as tar:
+            assert tar.stdout
+            while data := tar.stdout.read(MAX_FRAME_BYTES):
+                self._channel.write(data)
+        # GNU tar exits with 1 if a file changed or vanished while it was read.
+        return {"is_stable": self._check_tar(tar, allowed=(0, 1)) == 0}
+
+    def extract(self) -> dict[str, Any]:
+        """Replace the content of the first root with a tar archive."""
+        with self._lock_for_writing():
+            for name in os.listdir(self._roots[0]):
+                _remove(f"{self._roots[0]}/{name}")
+            options = ("--extract", "--same-owner", "--same-permissions", "--ignore-zeros")
+            with suppress(BrokenPipeError), self._start_tar(options, stdin=subprocess.PIPE) as tar:
+                assert tar.stdin
+                while data := self._channel.read(MAX_FRAME_BYTES):
+                    tar.stdin.write(data)
+            self._check_tar(tar, allowed=(0,))
+            self._flush()
+        return {}
+
+    def _send_file(self, index: sqlite3.Connection, entry: Entry, descriptor: int, checksum: Checksum) -> int:
+        path, size, sent_bytes = os.fsencode(entry["path"]), entry["size"], 0
+        rows = index.execute("SELECT start FROM segments WHERE path = ? AND start < ?", (path, size))
+        known = {start for (start,) in rows}
+        self._channel.send_message(entry | {"is_known": -1 in known})
+        for offset in sorted({*_list_segments(descriptor, size), *known} - {-1}):
+            data = _read_segment(descriptor, offset, size)
+            digests = _hash_blocks(data)
+            checksum.add_segment(offset, digests)
+            row = index.execute(
+                "SELECT digests FROM segments WHERE path = ? AND start = ?", (path, offset)
+            ).fetchone()
+            for start, end in _list_changed_ranges(digests, row[0] if row else _ZERO_SEGMENT_DIGESTS):
+                if changed := data[start:end]:
+                    self._channel.send_message({"offset": offset + start}, changed)
+                    sent_bytes += len(changed)
+        return sent_bytes
+
+    def _lock_for_writing(self, *, may_be_sealed: bool = False) -> "closing[Any]":
+        """Wait for an abandoned command that still writes."""
+        lock = (self._state / "lock").open("w")
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not may_be_sealed and (self._state / "sealed").exists():
+            raise RefusalError("the copy is complete and must not change")
+        return closing(lock)
+
+    def _flush(self) -> None:
+        for root in self._roots:
+            descriptor = os.open(root, os.O_RDONLY)
+            if ctypes.CDLL(None, use_errno=True).syncfs(descriptor):
+                raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
+            os.close(descriptor)
+
+    def _start_tar(self, options: Sequence[str], **streams: Any) -> "subprocess.Popen[bytes]":
+        members = ["."] if "--create" in options else []
+        with (self._state / f"tar.{os.getpid()}").open("wb") as log:
+            streams = {"stdin": subprocess.DEVNULL, "stdout": subprocess.DEVNULL, "stderr": log} | streams
+            return subprocess.Popen([*_TAR, *options, *members], cwd=self._roots[0], **streams)
+
+    def _check_tar(self, tar: "subprocess.Popen[bytes]", allowed: Sequence[int]) -> int:
+        with (self._state / f"tar.{os.getpid()}").open(errors="replace") as log:
+            output = log.read(1 << 16)
+        if tar.wait() in allowed:
+            return tar.returncode
+        if os.strerror(errno.ENOSPC) in output or os.strerror(errno.EDQUOT) in output or "Wrote only" in output:
+            raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
+        raise RefusalError(" ".join(output.splitlines()[:3]) or f"tar exited with code {tar.returncode}")
+
+
+class _TreeWriter:
+    """Applies entries in the order of the walk. It writes only into directories that it has just checked."""
+
+    def __init__(self, roots: Sequence[str]) -> None:
+        self._roots = roots
+        self._directories: list[Entry] = []
+        self._file: tuple[Entry, int] | None = None
+
+    def add_entry(self, entry: Entry) -> None:
+        parent, _, name = entry["path"].rpartition("/")
+        self._close_file()
+        self._close_directories(parent)
+        if name in ("", ".", "..") or (not self._directories if parent else entry["kind"] != "directory"):
+            raise RefusalError(f"the stream has an invalid path: {entry['path']!r}")
+        path = self._locate(entry["path"])
+        if entry["kind"] == "directory":
+            self._open_directory(entry, path)
+        elif entry["kind"] == "file":
+            if not entry["is_known"]:
+                _remove(path)
+            creation = 0 if entry["is_known"] else os.O_CREAT | os.O_EXCL
+            self._file = entry, os.open(path, os.O_WRONLY | os.O_NOFOLLOW | os.O_NONBLOCK | creation, 0o600)
+            if os.fstat(self._file[1]).st_size != entry["size"]:
+                os.ftruncate(self._file[1], entry["size"])
+        else:
+            self._create_special(entry, path)
+
+    def write_data(self, offset: int, data: bytes) -> None:
+        assert self._file, "data follows the entry of its file"
+        while data:
+            written = os.pwrite(self._file[1], data, offset)
+            offset, data = offset + written, data[written:]
+
+    def finish(self) -> None:
+        self._close_file()
+        self._close_directories("")
+
+    def _open_directory(self, entry: Entry, path: str) -> None:
+        if os.path.islink(path) or not os.path.isdir(path):
+            _remove(path)
+            os.mkdir(path, 0o700)
+        for name in set(os.listdir(path)) - set(entry.pop("names")):
+            _remove(f"{path}/{name}")
+        self._directories.append(entry)
+
+    def _create_special(self, entry: Entry, path: str) -> None:
+        _remove(path)
+        if entry["kind"] == "hardlink":
+            os.link(self._locate(entry["target"]), path, follow_symlinks=False)
+            return
+        if entry["kind"] == "symlink":
+            os.symlink(entry["target"], path)
+        else:
+            os.mkfifo(path)
+        _apply_metadata(path, entry)
+
+    def _close_file(self) -> None:
+        if self._file:
+            (entry, descriptor), self._file = self._file, None
+            os.close(descriptor)
+            _apply_metadata(self._locate(entry["path"]), entry)
+
+    def _close_directories(self, keep: str) -> None:
+        while self._directories and self._directories[-1]["path"] != keep:
+            entry = self._directories.pop()
+            _apply_metadata(self._locate(entry["path"]), entry)
+
+    def _locate(self, path: str) -> str:
+        number, slash, rest = path.partition("/")
+        return self._roots[int(number)] + slash + rest
+
+
+def walk_roots(roots: Sequence[str]) -> Iterator[tuple[Entry, int]]:
+    """Yield all entries, parents first and sorted by name, each file with a descriptor that is open until the next.
+
+    Sockets are left out, and so is whatever vanishes meanwhile.
+
+    Raises:
+        RefusalError: There is a device file, which no helper could create.
+    """
+    links: dict[tuple[int, int], str] = {}
+    pending = [(root, str(number)) for number, root in enumerate(roots)][::-1]
+    while pending:
+        location, path = pending.pop()
+        descriptor = -1
+        try:
+            try:
+                if stat.S_ISREG((status := os.lstat(location)).st_mode):
+                    descriptor = os.open(location, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK)
+                    status = os.fstat(descriptor)
+                entry = _describe(location, path, status, links)
+            except OSError as error:
+                if error.errno not in _RACES or "/" not in path:
+                    raise
+                continue
+            if entry:
+                pending += [(f"{location}/{name}", f"{path}/{name}") for name in reversed(entry.get("names", ()))]
+                yield entry, descriptor
+        finally:
+            if descriptor >= 0:
+                os.close(descriptor)
+
+
+def _describe(location: str, path: str, status: os.stat_result, links: dict[tuple[int, int], str]) -> Entry | None:
+    if stat.S_ISSOCK(status.st_mode):
+        return None
+    if (kind := _KINDS.get(stat.S_IFMT(status.st_mode))) is None:
+        raise RefusalError(f"{path.partition('/')[2]!r} is a device file, which cannot be copied")
+    entry: Entry = {
+        "path": path,
+        "kind": kind,
+        "mode": stat.S_IMODE(status.st_mode),
+        "owner": (status.st_uid, status.st_gid),
+        "mtime_ns": status.st_mtime_ns,
+        "attributes": {
+            name: os.getxattr(location, name, follow_symlinks=False).hex() for name in _list_attributes(location)
+        },
+        "version": f"{status.st_ino} {status.st_size} {status.st_ctime_ns};",
+    }
+    if kind == "directory":
+        with os.scandir(location) as children:
+            names = [child.name for child in children if not _is_socket(child)]
+        return entry | {"names": sorted(names, key=os.fsencode)}
+    if kind == "symlink":
+        entry["target"] = os.readlink(location)
+    if status.st_nlink > 1 and (first := links.setdefault((status.st_dev, status.st_ino), path)) != path:
+        return entry | {"kind": "hardlink", "target": first}
+    return entry | {"size": status.st_size} if kind == "file" else entry
+
+
+def _is_socket(child: "os.DirEntry[str]") -> bool:
+    is_ordinary = child.is_file(follow_symlinks=False) or child.is_dir(follow_symlinks=False) or child.is_symlink()
+    return not is_ordinary and Path(child.path).is_socket()
+
+
+def _list_attributes(location: str) -> list[str]:
+    """Return the names of the extended attributes that are copied."""
+    try:
+        return [
+            name for name in os.listxattr(location, follow_symlinks=False) if name.startswith(_ATTRIBUTE_PREFIXES)
+        ]
+    except OSError as error:
+        if error.errno != errno.ENOTSUP:
+            raise
+        return []
+
+
+def _list_segments(descriptor: int, size: int) -> Iterator[int]:
+    """Yield the offsets of the segments that are not entirely holes."""
+    offset = 0
+    while offset < size:
+        try:
+            offset = os.lseek(descriptor, offset, os.SEEK_DATA) // _SEGMENT_BYTES * _SEGMENT_BYTES
+        except OSError as error:
+            if error.errno != errno.ENXIO:
+                raise
+            return
+        if offset < size:
+            yield offset
+        offset += _SEGMENT_BYTES
+
+
+def _read_segment(descriptor: int, offset: int, size: int) -> bytes:
+    """Read a segment. A file that has shrunk meanwhile is padded with zeros."""
+    length, data = min(_SEGMENT_BYTES, size - offset), b""
+    while len(data) < length and (more := os.pread(descriptor, length - len(data), offset + len(data))):
+        data += more
+    return data.ljust(length, b"\0")
+
+
+def _hash_blocks(data: bytes) -> bytes:
+    """Return the digests of all blocks of a segment. Those of zeros, and those past its end, are zero."""
+    view = memoryview(data)
+    blocks = (view[start : start + _BLOCK_BYTES] for start in range(0, len(data), _BLOCK_BYTES))
+    digests = (
+        _ZERO_DIGEST if _ZERO_BLOCK.startswith(block) else hashlib.sha256(block).digest()[:_DIGEST_BYTES]
+        for block in blocks
+    )
+    return b"".join(digests).ljust(len(_ZERO_SEGMENT_DIGESTS), b"\0")
+
+
+def _list_changed_ranges(new: bytes, old: bytes) -> Iterator[tuple[int, int]]:
+    """Yield the byte ranges of a segment in which two results of `_hash_blocks` differ."""
+    starts = range(0, len(new), _DIGEST_BYTES) if new != old else ()
+    position = 0
+    for differs, run in groupby(new[at : at + _DIGEST_BYTES] != old[at : at + _DIGEST_BYTES] for at in starts):
+        start, position = position, position + len(list(run)) * _BLOCK_BYTES
+        if differs:
+            yield start, position
+
+
+def _apply_metadata(path: str, entry: Entry) -> None:
+    # The owner comes first, because changing it clears the set-user-ID bit.
+    os.chown(path, *entry["owner"], follow_symlinks=False)
+    if entry["kind"] != "symlink":
+        for name in set(_list_attributes(path)) - entry["attributes"].keys():
+            os.removexattr(path, name)
+        for name, value in entry["attributes"].items():
+            os.setxattr(path, name, bytes.fromhex(value))
+        os.chmod(path, entry["mode"])
+    os.utime(path, ns=(entry["mtime_ns"], entry["mtime_ns"]), follow_symlinks=False)
+
+
+def _remove(path: str) -> None:
+    try:
+        os.unlink(path)
+    except IsADirectoryError:
+        shutil.rmtree(path)
+    except FileNotFoundError:
+        return
+
+
+def _require_size(read: Callable[[int], bytes], size: int) -> bytes:
+    if len(data := read(size)) != size:
+        raise EOFError("the input ended early")
+    return data
+
+
+def _send_keepalives(channel: Channel, stopped: threading.Event) -> None:
+    while not stopped.wait(_KEEPALIVE_INTERVAL_S):
+        channel.send_frame(KEEPALIVE)
+
+
+def main(command: str, state: str, *roots: str) -> None:
+    """Run a command. A failure becomes a result with `error` (`space`, `refused` or `io`) and `message`."""
+    channel, stopped = Channel(), threading.Event()
+    keepalives = threading.Thread(target=_send_keepalives, args=(channel, stopped))
+    keepalives.start()
+    try:
+        result = getattr(Agent(channel, Path(state), roots), command)()
+    except RefusalError as error:
+        result = {"error": "refused", "message": str(error)}
+    except (OSError, EOFError, sqlite3.Error) as error:
+        is_full = isinstance(error, OSError) and error.errno in (errno.ENOSPC, errno.EDQUOT)
+        result = {"error": "space" if is_full else "io", "message": ascii(str(error))[1:-1]}
+    finally:
+        stopped.set()
+        keepalives.join()
+    channel.finish(result)
+    while sys.stdin.buffer.read(MAX_FRAME_BYTES):
+        continue
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])
