@@ -4,7 +4,7 @@ import re
 import shutil
 import subprocess
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 CA_BUNDLE = Path("/etc/ssl/certs/ca-certificates.crt")
@@ -87,13 +87,18 @@ def _conda_image(folder: str, tags: tuple[str, ...], *packages: str) -> Image:
     return Image(f"conda-{folder}", tags, base="conda", context_files=lambda: (package_list, files), exact=True)
 
 
+def _conda_server(folder: str, tags: tuple[str, ...], *packages: str) -> Image:
+    """Describe the image of a resource type that only slow tests need. All its tags have the same version."""
+    return replace(_conda_image(folder, tags, *packages), core=False, exact=False)
+
+
 def _tags(name: str, versions: str) -> tuple[str, ...]:
     return tuple(f"{name}:{version}" for version in versions.split())
 
 
 # The extra tags are those that Dockerfiles use most. All have the same software version, Debian's or this host's. A
 # base is listed before the images that need it, and large images before small ones.
-IMAGES = (
+IMAGES: tuple[Image, ...] = (
     Image(
         "debian",
         _tags("debian", "bookworm-slim bookworm 12-slim 12 stable-slim latest"),
@@ -129,6 +134,7 @@ IMAGES = (
         base="temurin-jdk",
         core=False,
     ),
+    Image("neo4j", _tags("neo4j", "5.26 5"), base="maven", core=False),
     Image("mariadb", _tags("mariadb", "11 10.11 10 lts latest") + _tags("mysql", "8 8.0 8.4 5.7 latest"), core=False),
     Image("rabbitmq", _tags("rabbitmq", "3-management 3 3-management-alpine 3-alpine management latest"), core=False),
     Image("nats", _tags("nats", "2 2-alpine alpine latest"), core=False),
@@ -142,8 +148,20 @@ TOOLCHAINS = (
 )
 
 if shutil.which("micromamba"):
+    IMAGES += (
+        Image("conda", ("iarnet-conda",), core=False, context_files=collect_micromamba),
+        _conda_server(
+            "mongo", _tags("mongo", "7 8 6 5 8.0 7.0 6.0 latest"), "mongodb=7", "mongo-tools=100.13", "nodejs=22"
+        ),
+        _conda_server(
+            "postgres",
+            (*_tags("pgvector/pgvector", "pg15 pg16 pg17 pg18"), *_tags("postgres", "18 18-alpine")),
+            "postgresql",
+            "pgvector",
+        ),
+        _conda_server("seaweedfs", ("chrislusf/seaweedfs:4.18",), "seaweedfs=4.18"),
+    )
     TOOLCHAINS += (
-        Image("conda", ("iarnet-conda",), context_files=collect_micromamba),
         *(
             _conda_image(
                 "python", _tags("python", f"{v}-slim {v} {v}-slim-bookworm {v}-alpine"), f"python={v}", "pip"
@@ -160,13 +178,6 @@ if shutil.which("micromamba"):
         ),
         _conda_image("java", _tags("maven", "3-eclipse-temurin-21 3.9-eclipse-temurin-21"), "openjdk=21", "maven"),
         _conda_image("bun", _tags("oven/bun", "1 latest 1-slim 1-alpine"), "bun"),
-        _conda_image("mongo", _tags("mongo", "8 7 6 5 8.0 7.0 6.0 latest"), "mongodb", "pymongo"),
-        _conda_image(
-            "postgres",
-            (*_tags("pgvector/pgvector", "pg18 pg17 pg16 pg15"), *_tags("postgres", "18 18-alpine")),
-            "postgresql",
-            "pgvector",
-        ),
     )
 
 

@@ -30,14 +30,16 @@ BUILD_SECONDS = 1800
 
 
 def ensure_images(host: str, *, every: bool = False, toolchains: bool = False) -> None:
-    """Make the core images available, plus the optional ones with `every` and further languages with `toolchains`."""
+    """Make the core images available, the optional ones with `every`, and also more languages with `toolchains`."""
     require_programs({"docker": "docker.io"})
     watch = Stopwatch()
     images = Images(host)
-    wanted = [image for image in IMAGES if every or image.core] + list(TOOLCHAINS if toolchains else ())
+    wanted = [image for image in IMAGES if every or toolchains or image.core] + list(TOOLCHAINS if toolchains else ())
     missing = images.find_missing(wanted)
     if missing and images.can_pull():
         missing = images.pull(missing)
+    if not any(image.base == "conda" for image in missing):
+        missing = [image for image in missing if image.folder != "conda"]  # Only substitutes need it.
     if missing:
         require_programs({"mmdebstrap": "mmdebstrap", "busybox": "busybox-static"})
         images.build(missing)

@@ -12,7 +12,20 @@ from iarnet.models.resource_type import ResourceType
 from iarnet.resource_types.loader import parse_resource_type
 
 # A type follows the one that it extends.
-_BUILTIN_NAMES = ("postgres", "pgvector", "redis")
+_BUILTIN_NAMES = (
+    "postgres",
+    "pgvector",
+    "mysql",
+    "mariadb",
+    "redis",
+    "mongodb",
+    "rabbitmq",
+    "neo4j",
+    "qdrant",
+    "s3",
+    "files",
+    "duckdb",
+)
 
 
 @functools.cache

@@ -10,7 +10,8 @@ if [ -n "$MONGO_INITDB_ROOT_USERNAME" ]; then
   if [ ! -e /data/db/.ready ]; then
     # Use a private port until authentication is set up.
     mongod --dbpath /data/db --bind_ip 127.0.0.1 --port 27018 &
-    mongosh --port 27018 --first-user
+    mongosh --quiet 'mongodb://127.0.0.1:27018/admin?serverSelectionTimeoutMS=120000' --eval 'db.createUser({
+      user: process.env.MONGO_INITDB_ROOT_USERNAME, pwd: process.env.MONGO_INITDB_ROOT_PASSWORD, roles: ["root"]})'
     kill $! && wait || true
     touch /data/db/.ready
   fi

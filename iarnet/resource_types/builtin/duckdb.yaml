@@ -1,0 +1,7 @@
+name: duckdb
+description: A DuckDB database file. DuckDB has no server, so bound components open the file themselves.
+extends: files
+binding:
+  env:
+    FILES_PATH: null
+    DUCKDB_PATH: "{{path}}/data.duckdb"
