@@ -2,6 +2,7 @@
 
 import re
 import shlex
+import shutil
 from collections.abc import Callable
 from pathlib import Path
 
@@ -44,7 +45,12 @@ def wait_for_timeline(page: Page, language: str) -> None:
 
 
 def test_failure_before_planning_is_shown_and_replays(page: Page, node: NodeProcess, tmp_path: Path) -> None:
-    page.goto(start_deployment(node, "runs-absent", (tmp_path / "absent").as_uri()))
+    # The repository disappears after the import, because a failed first import discards the application.
+    source = application(tmp_path / "absent", worker("queue"))
+    node.wait_for_run(node.api("POST", "/api/v1/apps", {"url": source.url, "name": "runs-absent"}))
+    shutil.rmtree(tmp_path / "absent")
+    run = node.api("POST", "/api/v1/apps/runs-absent/deploy").raise_for_status().json()
+    page.goto(f"/ui/apps/runs-absent/deployments/{run['run_id']}")
     expect_status(page, 1, "Failed")
     expect(page).to_have_url(re.compile(r"/deployments/runs-absent\.1$"))
     code = node.api("GET", "/api/v1/deployments/runs-absent.1").json()["failure"]["code"]

@@ -15,7 +15,7 @@ from iarnet.models.scheduler import ProviderAttributes
 from iarnet.models.task import Task
 from iarnet.store.factory import open_store
 from iarnet.store.sql import SqlStore
-from tests.contract.store.builders import ManualClock, lease, provider_state
+from tests.contract.store.builders import GIT, ManualClock, lease, provider_state
 from tests.unit.placement.test_task_queue import build_provider, build_spec, build_tasks
 
 ROOM = Resources(memory_bytes=64 * GIB, storage_bytes=64 * GIB, gpu_millis=8000)
@@ -26,7 +26,7 @@ PROVIDER = build_provider("box", 4096)
 @pytest.fixture(autouse=True)
 async def project(store: SqlStore) -> None:
     await store.projects.create("lab")
-    await store.projects.claim_app_name("shop", "lab")
+    await store.apps.create("shop", GIT, "", project="lab")
 
 
 def replica(revision: int, number: int = 0, **values: Any) -> Lease:
@@ -150,9 +150,10 @@ async def test_spend_stops_growth_until_the_next_month(store: SqlStore, clock: M
 
 
 async def test_quota_is_deleted_with_its_project(store: SqlStore) -> None:
-    await store.quotas.save("lab", Quota(workloads=1))
-    await store.projects.delete("lab")
+    await store.projects.create("old")
+    await store.quotas.save("old", Quota(workloads=1))
+    await store.projects.delete("old")
     with pytest.raises(NotFound):
-        await store.quotas.save("lab", Quota(workloads=1))
-    await store.projects.create("lab")
-    assert [each.quota for each in await store.quotas.list_statuses()] == [Quota(), Quota()]
+        await store.quotas.save("old", Quota(workloads=1))
+    await store.projects.create("old")
+    assert [each.quota for each in await store.quotas.list_statuses()] == [Quota()] * 3
