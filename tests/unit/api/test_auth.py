@@ -6,12 +6,16 @@ TOKEN = "correct-horse"
 BEARER = {"Authorization": f"Bearer {TOKEN}"}
 
 
-async def test_only_health_route_is_public(app: FastAPI, anonymous_client: httpx.AsyncClient) -> None:
-    for path, methods in app.openapi()["paths"].items():
-        for method in methods:
-            response = await anonymous_client.request(method.upper(), path)
-            expected = (200, 503) if path == "/api/health" else (401,)
-            assert response.status_code in expected, f"{method} {path}"
+async def test_only_health_and_sign_in_are_public(app: FastAPI, anonymous_client: httpx.AsyncClient) -> None:
+    # The callback is public too, but responds with 401 unless it completes a sign-in.
+    sign_in = ("methods", "login", "refresh", "logout", "oidc/start", "oidc/token")
+    answered = {
+        path
+        for path, methods in app.openapi()["paths"].items()
+        for method in methods
+        if (await anonymous_client.request(method.upper(), path)).status_code != 401
+    }
+    assert answered == {"/api/health", *(f"/api/auth/{name}" for name in sign_in)}
 
 
 @pytest.mark.parametrize("path", ["/docs", "/openapi.json", "/docs/files/swagger-ui.css", "/nothing", "/uix"])

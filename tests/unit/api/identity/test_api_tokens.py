@@ -42,7 +42,7 @@ async def test_listed_actions_are_all_that_a_token_has(api: httpx.AsyncClient, a
     assert (me["actions"], me["projects"]) == (["account.read"], {"speech": ["app.read"], "vision": ["app.read"]})
 
 
-async def test_token_cannot_create_a_credential(api: httpx.AsyncClient, context: ApiContext) -> None:
+async def test_token_cannot_create_a_credential(api: httpx.AsyncClient, context: ApiContext, ada: str) -> None:
     root = await add_user(context, "root", "administrator", None)
     token = (await create_token(api, root, EVERYTHING)).json()["token"]
     binding = "/api/v1/projects/default/role-bindings/user/ada"
