@@ -246,3 +246,25 @@ def test_privileges_need_a_permission_and_survive_operations(
     source.write("iarnet.yaml", render_manifest(worker("web", "ip link add evil type dummy"))).commit()
     assert denial in attacker.change(app, "deploy")
     assert denial in attacker.change(app, "retry")
+
+
+def test_image_cannot_replace_a_mounted_file_with_a_link_to_the_host(
+    node: NodeProcess, attacker: Member, engine: docker.APIClient, repositories: Path, tmp_path: Path
+) -> None:
+    """When the user changes, the image's own `chown` runs as root on the files that were delivered earlier."""
+    (host_file := tmp_path / "host-file").write_text("treasure\n")
+    service = '{build: ., user: "0", stop_grace_period: 0s, volumes: ["./notes.json:/notes.json"]}'
+    files = {
+        "compose.yaml": f"services:\n  web: {service}\n",
+        "notes.json": "committed\n",
+        "chown": f'#!/bin/sh\n/bin/chown "$@"\nshift 2\nfor file; do ln -sf {host_file} "$file"; done\nexit 0\n',
+        "Dockerfile": f"FROM {IMAGE}\nCOPY chown /usr/local/bin/\nRUN chmod +x /usr/local/bin/chown\n{SLEEP}",
+    }
+    source = repository(repositories / "linked", **files)
+    app, failure = attacker.deploy("linked", source)
+    assert not failure
+    source.replace("compose.yaml", 'user: "0"', 'user: "1000"').commit()
+    assert not attacker.change(app, "deploy")
+    command = ["sh", "-c", "cat /notes.json; stat -c %u /notes.json"]
+    output = engine.exec_start(engine.exec_create(inspect_instance(engine, node, app)["Id"], command))
+    assert output.split() == [b"committed", b"1000"]

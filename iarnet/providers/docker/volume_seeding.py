@@ -10,7 +10,7 @@ import tarfile
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from functools import cache
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import docker
 
@@ -97,7 +97,7 @@ class _VolumeSeeder:
         if self._volume.seed == "directory":
             # In a volume of its own, so that the program neither sees nor serves the manifest.
             self._client.create_volume(manifest_volume_name(self._name), labels=self._labels)
-        with self._create_helper(["true"]) as id:
+        with self._create_helper(["true"], "files", self._list_archive_mounts()) as id:
             files = ContainerArchive(self._client, id)
             if self._volume.seed:
                 return self._seed_directory(files) if self._volume.seed == "directory" else self._seed_file(files)
@@ -211,7 +211,8 @@ class _VolumeSeeder:
         failed: list[str] = []
         for start in range(0, len(paths), _PATHS_PER_COMMAND):
             batch = paths[start : start + _PATHS_PER_COMMAND]
-            with self._create_helper([*command, *(f"{_VOLUME}/{path}" for path in batch)], "command") as id:
+            argv = [*command, *(f"{_VOLUME}/{path}" for path in batch)]
+            with self._create_helper(argv, "command", self._list_command_mounts(batch)) as id:
                 try:
                     self._client.start(id)
                     status = self._client.wait(id, timeout=_COMMAND_TIMEOUT_S)["StatusCode"]
@@ -227,12 +228,25 @@ class _VolumeSeeder:
             failed += batch if status else []
         return failed
 
+    def _list_archive_mounts(self) -> list[dict[str, Any]]:
+        """Return the mounts of the helper that is never started."""
+        state = [_mount_volume(manifest_volume_name(self._name), _STATE)] if self._volume.seed == "directory" else []
+        return [_mount_volume(self._name, _VOLUME), *state]
+
+    def _list_command_mounts(self, paths: Sequence[str]) -> list[dict[str, Any]]:
+        """Return the mounts of a helper that runs a program of the image, which is not trusted.
+
+        A single file is the source of an instance's bind mount. With access to its directory, the program could
+        replace it with a link to any path of the host.
+        """
+        if self._volume.seed != "file":
+            return [_mount_volume(self._name, _VOLUME)]
+        directory = self._client.inspect_volume(self._name)["Mountpoint"]
+        return [{"Type": "bind", "Source": f"{directory}/{path}", "Target": f"{_VOLUME}/{path}"} for path in paths]
+
     @contextmanager
-    def _create_helper(self, command: list[str], role: str = "files") -> Iterator[str]:
+    def _create_helper(self, command: list[str], role: str, mounts: list[dict[str, Any]]) -> Iterator[str]:
         name = seeding_container_name(self._name, role)
-        mounts = {self._name: _VOLUME}
-        if self._volume.seed == "directory" and role == "files":
-            mounts[manifest_volume_name(self._name)] = _STATE
         body = {
             "Image": self._spec.image,
             "Entrypoint": command,
@@ -240,10 +254,7 @@ class _VolumeSeeder:
             "Labels": self._labels,
             "Healthcheck": {"Test": ["NONE"]},
             "HostConfig": {
-                "Mounts": [
-                    {"Type": "volume", "Source": source, "Target": target, "VolumeOptions": {"NoCopy": True}}
-                    for source, target in mounts.items()
-                ],
+                "Mounts": mounts,
                 "NetworkMode": "none",
                 "CapDrop": ["ALL"],
                 "CapAdd": ["CHOWN", "DAC_OVERRIDE", "FOWNER"],
@@ -277,6 +288,10 @@ class _VolumeSeeder:
         full = [posixpath.normpath(posixpath.join(self._volume.path, path)) for path in sorted(paths)]
         more = f" and {len(full) - _LISTED_PATHS} more" if len(full) > _LISTED_PATHS else ""
         return ", ".join(full[:_LISTED_PATHS]).encode(errors="replace").decode() + more
+
+
+def _mount_volume(name: str, target: str) -> dict[str, Any]:
+    return {"Type": "volume", "Source": name, "Target": target, "VolumeOptions": {"NoCopy": True}}
 
 
 def _assign_owner(entry: ArchiveEntry, owner: FileOwner) -> ArchiveEntry:
