@@ -91,7 +91,9 @@ async def get_project(connection: HTTPConnection, principal: PrincipalDep, selec
         for each in _list_project_requirements(connection):
             authorize(principal, each.action, Resource(kind=each.kind, project=owner))
         return owner
-    project = selected or (next(iter(principal.projects)) if len(principal.projects) == 1 else DEFAULT_PROJECT)
+    # Any project's administrator can add a member, which must not redirect someone who has a role in all projects.
+    has_one_project = len(principal.projects) == 1 and not principal.can_see_all_projects
+    project = selected or (next(iter(principal.projects)) if has_one_project else DEFAULT_PROJECT)
     if not (selected or principal.can_see(project)):
         hint = "Pass `--project NAME`, or the query parameter `project`. List projects with `iarnet projects ls`."
         raise InvalidInput(

@@ -261,9 +261,14 @@ class Principal(Value):
             return None
         return frozenset(name for name in self.projects if all(self.is_allowed(each, name) for each in actions))
 
+    @property
+    def can_see_all_projects(self) -> bool:
+        """Whether it may perform some action in every project."""
+        return not self.actions.isdisjoint(PROJECT_ACTIONS)
+
     def can_see(self, project: str) -> bool:
         """Return whether it may know that a project, and what is in it, exists."""
-        return project in self.projects or not self.actions.isdisjoint(PROJECT_ACTIONS)
+        return project in self.projects or self.can_see_all_projects
 
     def restrict(self, actions: Collection[Action] | None = None, projects: ProjectFilter = None) -> Self:
         """Return a copy with at most these actions, in at most these projects. None restricts nothing.

@@ -183,3 +183,13 @@ async def test_user_gets_nothing_that_is_derived_from_the_token(
     assert visits[0].headers["set-cookie"] != visits[1].headers["set-cookie"]
     assert (await anonymous_client.get("/openapi.json")).status_code == 200
     assert (await anonymous_client.get("/api/v1/codec", headers=bearer(token))).status_code == 403
+
+
+async def test_binding_does_not_redirect_an_administrator(api_context: ApiContext, client: httpx.AsyncClient) -> None:
+    root = bearer(await add_user(api_context, "root", "administrator", None))
+    lead = bearer(await add_user(api_context, "lead", "administrator", OWN))
+    binding = f"/api/v1/projects/{OWN}/role-bindings/user/root"
+    (await client.put(binding, json={"role": "viewer"}, headers=lead)).raise_for_status()
+    (await client.put("/api/v1/secrets/key", json={"value": "sesame"}, headers=root)).raise_for_status()
+    assert (await client.get("/api/v1/secrets", headers=lead)).json() == {"names": []}
+    assert await api_context.secrets.get("key") == "sesame"
