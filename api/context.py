@@ -67,6 +67,7 @@ class ApiContext:
         temporal_ui: Base URL of the Temporal web UI, or empty.
         allowed_hosts: Accepted `Host` names besides loopback, including the listen host.
         shared_git_directory: The setting `git.shared_directory`.
+        network_pool: The setting `docker.network_pool`.
         host: Measures the machine that this process runs on.
         log: The newest entries of this process's log.
         rate_limiter: By default, nothing is limited.
@@ -108,6 +109,7 @@ class ApiContext:
     task_queue: str = "iarnet"
     allowed_hosts: tuple[str, ...] = ()
     shared_git_directory: Path | None = None
+    network_pool: str = "10.210.0.0/16"
     region: str = "default"
     datacenter: str = "dc1"
     configured_policy: PolicyName = "default"

@@ -756,6 +756,7 @@ def _create_api_context(
         temporal_ui=connected.ui,
         allowed_hosts=(*settings.allowed_hosts, settings.api_address.host),
         shared_git_directory=settings.git.shared_directory,
+        network_pool=settings.docker.network_pool,
         region=settings.agent.region,
         datacenter=settings.agent.datacenter,
         configured_policy=settings.scheduler.policy,

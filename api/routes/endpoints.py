@@ -9,7 +9,7 @@ from fastapi import APIRouter, Query
 
 from api.deps import ContextDep, WriteLockDep
 from api.errors import error_responses
-from api.permissions import AccessDep, require
+from api.permissions import AccessDep, PrincipalDep, require
 from api.routes.gateway_updates import (
     GATEWAY_WRITE_ERRORS,
     AppFilterQuery,
@@ -18,7 +18,12 @@ from api.routes.gateway_updates import (
     require_gateway,
 )
 from api.schemas.requests import CreateEndpointBody, EndpointBody, PlainText
-from api.validation.routes import check_external_address, load_components, require_component
+from api.validation.routes import (
+    authorize_external_address,
+    check_external_address,
+    load_components,
+    require_component,
+)
 from api.views.traffic import EXTERNAL_ENDPOINT_PREFIX, EndpointView, build_endpoint_views
 from iarnet.errors import (
     AlreadyExists,
@@ -71,7 +76,11 @@ async def list_endpoints(context: ContextDep, apps: ListedAppsDep, app: AppFilte
     dependencies=[require("traffic.write", "endpoint")],
 )
 async def add_endpoint(
-    body: CreateEndpointBody, context: ContextDep, access: AccessDep, write_lock: WriteLockDep
+    body: CreateEndpointBody,
+    context: ContextDep,
+    access: AccessDep,
+    principal: PrincipalDep,
+    write_lock: WriteLockDep,
 ) -> EndpointView:
     """Add an external server to a component's load balancing.
 
@@ -82,7 +91,8 @@ async def add_endpoint(
     traffic = context.store.traffic
     require_component(await load_components(context.store, body.app), body.component, "component")
     services = await traffic.list_services()
-    check_external_address(body.address, services, body.app)
+    check_external_address(body.address, services, body.app, context.network_pool)
+    authorize_external_address(principal, body.address)
     endpoints = await _build_external_endpoints(context.store, body)
     # The application `a` with the component `b-c` gives the same name as `a-b` with `c`.
     if endpoints[0].instance in {e.instance for e in await traffic.list_endpoints()}:

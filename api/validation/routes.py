@@ -5,10 +5,17 @@ from ipaddress import IPv4Address, IPv6Address, ip_network
 
 from api.views.apps import find_latest_analysis, load_current_revision
 from iarnet.analysis.component_names import did_you_mean
-from iarnet.errors import Conflict, InvalidComponent, InvalidInput
+from iarnet.errors import Conflict, Forbidden, InvalidComponent, InvalidInput
+from iarnet.models.access import Principal
 from iarnet.models.component import Component
 from iarnet.models.traffic import HTTP_PROTOCOLS, Endpoint, Route, RouteBackend, Service
+from iarnet.runtime.ssrf_guard import extract_embedded_ipv4
 from iarnet.store.base import Store
+
+# The ranges from which engines and clusters number their networks (RFC 1918, 6598, 2544 and 4193).
+_PRIVATE_NETWORKS = tuple(
+    map(ip_network, ("10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "198.18.0.0/15", "fc00::/7"))
+)
 
 
 async def validate_route(store: Store, route: Route) -> Route:
@@ -53,7 +60,9 @@ def require_component(components: Mapping[str, Component], name: str, where: str
     return components[name]
 
 
-def check_external_address(address: IPv4Address | IPv6Address, services: Iterable[Service], app: str) -> None:
+def check_external_address(
+    address: IPv4Address | IPv6Address, services: Iterable[Service], app: str, network_pool: str
+) -> None:
     """Raise `InvalidInput` for an address that points at this host or bypasses application isolation."""
     address = (isinstance(address, IPv6Address) and address.ipv4_mapped) or address
     local = address.is_loopback or address.is_link_local or address.is_unspecified
@@ -65,6 +74,21 @@ def check_external_address(address: IPv4Address | IPv6Address, services: Iterabl
         hint = "Deployed instances become endpoints automatically."
         owner = f"application {app!r}" if inside.app == app else "another application"
         raise InvalidInput(f"{address} is in the network of {owner}.", where="address", hint=hint)
+    # Tasks, applications without ports and networks that are created later have no service.
+    if address in ip_network(network_pool):
+        hint = "Use the address of a server that IARNet does not manage."
+        raise InvalidInput(f"{address} belongs to docker.network_pool.", where="address", hint=hint)
+
+
+def authorize_external_address(principal: Principal, address: IPv4Address | IPv6Address) -> None:
+    """Raise `Forbidden` for a private address, unless the principal may manage the traffic of all projects.
+
+    The gateway connects from the host, so it reaches every container there, whichever network that is in.
+    """
+    target = extract_embedded_ipv4(address) or address
+    if any(target in network for network in _PRIVATE_NETWORKS) and not principal.is_allowed("traffic.write"):
+        message = f"{address} is a private address, which needs the permission traffic.write in all projects."
+        raise Forbidden(message, where="address", hint="Ask an operator of all projects to add the endpoint.")
 
 
 def resolve_route_port(components: Mapping[str, Component], name: str, number: int, where: str) -> int:

@@ -438,6 +438,7 @@ async def test_weight_change_reaches_gateway(
         ({"address": "224.0.0.1"}, 400, "InvalidInput"),
         ({"address": "10.210.8.1"}, 400, "InvalidInput"),
         ({"address": "10.210.8.77"}, 400, "InvalidInput"),
+        ({"address": "10.210.141.2"}, 400, "InvalidInput"),
         ({"address": "192.0.2.7/24"}, 400, "InvalidInput"),
         ({"weight": 0}, 400, "InvalidInput"),
     ],

@@ -193,3 +193,16 @@ async def test_binding_does_not_redirect_an_administrator(api_context: ApiContex
     (await client.put("/api/v1/secrets/key", json={"value": "sesame"}, headers=root)).raise_for_status()
     assert (await client.get("/api/v1/secrets", headers=lead)).json() == {"names": []}
     assert await api_context.secrets.get("key") == "sesame"
+
+
+@pytest.mark.parametrize("address", ["172.17.0.2", "::ffff:172.18.0.2", "10.42.0.7", "fd00::2"])
+async def test_private_endpoint_needs_a_role_in_all_projects(
+    api_context: ApiContext, client: httpx.AsyncClient, operator: dict[str, str], address: str
+) -> None:
+    async def add(address: str, headers: dict[str, str]) -> int:
+        body = {"app": OWN_APP, "component": "web", "address": address}
+        return (await client.post("/api/v1/communication/endpoints", json=body, headers=headers)).status_code
+
+    assert await add(address, operator) == 403
+    assert await add("192.0.2.7", operator) == 201
+    assert await add(address, bearer(await add_user(api_context, "olga", "operator", None))) == 201
