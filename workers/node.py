@@ -589,7 +589,8 @@ def _create_activities(
     revisions = RevisionResolver(store, sources, secrets, name_image, apply_overrides, utc_now, analyzer, providers)
     docker = settings.docker
     allowed_ports = docker.port_range if docker.publish_ports else None
-    policy = PublishPolicy(docker.publish_address, allowed_ports, docker.network_pool)
+    gateway_ports = (settings.gateway.http_port, settings.gateway.https_port) if settings.gateway.enabled else ()
+    policy = PublishPolicy(docker.publish_address, allowed_ports, docker.network_pool, gateway_ports)
     ports = HostPortAllocator(store.ledger, docker.port_range, policy, store.projects)
     https_port = settings.gateway.https_port
     contexts = PlacementContexts(store, node, settings.placement_context)

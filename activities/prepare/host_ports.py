@@ -7,7 +7,7 @@ from iarnet.errors import PortTaken
 from iarnet.models.component import Component
 from iarnet.models.lease import HostPort
 from iarnet.models.plan import WARNING_PREFIX
-from iarnet.models.project import FOREIGN_APP
+from iarnet.models.project import DEFAULT_PROJECT, FOREIGN_APP
 from iarnet.planning.desired_state import published_ports
 from iarnet.planning.publish_policy import PublishPolicy
 from iarnet.providers.base import Provider
@@ -15,6 +15,8 @@ from iarnet.providers.capabilities import require_host_ports
 from iarnet.runtime import fault_injection
 from iarnet.store.base import ResourceLedger
 from iarnet.store.project_repository import ProjectRepository
+
+_GATEWAY_HOLDER = ("@gateway", "")
 
 
 class HostPortAllocator:
@@ -55,7 +57,7 @@ class HostPortAllocator:
         Raises:
             PortTaken: A required port is in use, or the pool is exhausted.
         """
-        claims = await self._ledger.list_ports(provider.info.id)
+        claims = await self._list_holders(app, provider)
         pool, policy = self._select_range(provider)
         released_keys = _released_keys(app, components, claims, untouched)
         chosen: dict[str, int] = {}
@@ -87,6 +89,18 @@ class HostPortAllocator:
         await self._ledger.release_ports(app, keep=unchanged)
         for provider_id, key in claims.keys() - unchanged:
             await self._ledger.claim_port(provider_id, app, key, claims[provider_id, key])
+
+    async def _list_holders(self, app: str, provider: Provider) -> dict[HostPort, tuple[str, str]]:
+        """Return the ledger's claims and, for an application outside the default project, the gateway's ports.
+
+        The gateway opens its ports only with the first domain, and a listener on a single address takes precedence
+        over it. That listener would receive the requests for the domains of every project.
+        """
+        claims = await self._ledger.list_ports(provider.info.id)
+        owners = await self._projects.find_projects("app", {app}) if self._projects else {}
+        if owners.get(app, DEFAULT_PROJECT) == DEFAULT_PROJECT:
+            return claims
+        return claims | {(port, "tcp"): _GATEWAY_HOLDER for port in self.policy.gateway_ports}
 
     def _select_range(self, provider: Provider) -> tuple[range, PublishPolicy]:
         """Return the pool and the policy for a provider. On a peer, its owner's range applies."""
@@ -134,7 +148,7 @@ class HostPortAllocator:
             limits = provider.info.capabilities.host_port_range
             if limits and not limits[0] <= wanted <= limits[1]:
                 raise _port_range_error(app, key, wanted, provider.info.id, limits)
-            holder = (await self._ledger.list_ports(provider.info.id)).get((wanted, transport))
+            holder = (await self._list_holders(app, provider)).get((wanted, transport))
             raise _port_taken_error(app, key, wanted, await self._describe_holder(app, holder))
         current = next((port for (port, _), holder in claims.items() if holder == (app, key)), None)
         pool, policy = self._select_range(provider)
@@ -150,6 +164,8 @@ class HostPortAllocator:
     async def _describe_holder(self, app: str, holder: tuple[str, str] | None) -> str:
         if holder is None:
             return "another process on the host"
+        if holder == _GATEWAY_HOLDER:
+            return "the gateway"
         owners = await self._projects.find_projects("app", {app, holder[0]}) if self._projects else {}
         if owners.get(app) != owners.get(holder[0]):
             return FOREIGN_APP

@@ -21,11 +21,13 @@ class PublishPolicy:
         address: The host address that published ports bind to, unless a port asks for a narrower one.
         ports: The host ports that a preferred port must be among. None allows all.
         network_pool: The range of the application networks, in CIDR notation.
+        gateway_ports: The TCP ports on which the gateway serves the domains of all projects.
     """
 
     address: str = ALL_INTERFACES
     ports: range | None = None
     network_pool: str = "10.210.0.0/16"
+    gateway_ports: tuple[int, ...] = ()
 
     def allows(self, host_port: int) -> bool:
         """Return whether the host port is within the operator's range."""

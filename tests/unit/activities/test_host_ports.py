@@ -9,6 +9,8 @@ import pytest
 from activities.prepare.host_ports import HostPortAllocator
 from iarnet.errors import PortTaken
 from iarnet.models.component import Component, Port
+from iarnet.models.source import GitSource
+from iarnet.planning.publish_policy import PublishPolicy
 from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.store.sql import SqlStore
 from tests.stores import new_store
@@ -112,3 +114,17 @@ async def test_fallback_port_is_kept_with_note(store: SqlStore) -> None:
     found, notes = await ports.allocate("shop", [web], MemoryProvider(), {(20_000, "tcp")}, False)
     assert found == {"web/80/tcp": 20_000}
     assert notes == ["web keeps its current port 20000; use --set web.publish=8080 to move it to 8080"]
+
+
+async def test_only_the_default_project_may_take_a_gateway_port(store: SqlStore) -> None:
+    await store.projects.create("blue")
+    for app, project in (("thief", "blue"), ("shop", "default")):
+        await store.apps.create(app, GitSource(url="https://example.com/a.git"), project=project)
+    ports = HostPortAllocator(
+        store.ledger, range(20_000, 20_010), PublishPolicy(gateway_ports=(8080,)), store.projects
+    )
+    with pytest.raises(PortTaken, match="in use by the gateway"):
+        await ports.allocate("thief", [component("web")], MemoryProvider(), set(), False)
+    for app, port in (("thief", 20_000), ("shop", 8080)):
+        found, _ = await ports.allocate(app, [component("web", "prefer")], MemoryProvider(), set(), False)
+        assert found == {"web/80/tcp": port}
