@@ -132,7 +132,15 @@ class HostPortAllocator:
             owned = holder == (app, key) or transferable
             if owned and host_port in bound_by_app:
                 return True
-            return (owned or holder is None) and await require_host_ports(provider).is_host_port_free(port, transport)
+            if not (owned or holder is None):
+                return False
+            host = require_host_ports(provider)
+            if await host.is_host_port_free(port, transport):
+                return True
+            # Envoy keeps the socket of a removed UDP listener for ten minutes, and reuses it if the listener returns.
+            # The check for a private address ignores the sockets of gateways.
+            may_linger = owned and transport == "udp" and _has_local_gateway(provider)
+            return may_linger and await host.is_host_port_free(port, transport, published=False)
 
         async def try_claim(port: int) -> bool:
             """Claim the port. This can fail if another application claimed it after `claims` was read."""
@@ -170,6 +178,10 @@ class HostPortAllocator:
         if owners.get(app) != owners.get(holder[0]):
             return FOREIGN_APP
         return f"{holder[1].split('/')[0]} of application {holder[0]}"
+
+
+def _has_local_gateway(provider: Provider) -> bool:
+    return provider.info.capabilities.networking == "gateway" and provider.info.origin == "internal"
 
 
 def _is_same_component(holder: tuple[str, str], app: str, key: str) -> bool:

@@ -10,6 +10,7 @@ from activities.prepare.host_ports import HostPortAllocator
 from iarnet.errors import PortTaken
 from iarnet.models.component import Component, Port
 from iarnet.models.source import GitSource
+from iarnet.models.traffic import AppNetwork
 from iarnet.planning.publish_policy import PublishPolicy
 from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.store.sql import SqlStore
@@ -100,6 +101,33 @@ async def test_foreign_udp_port_is_free_for_tcp(store: SqlStore) -> None:
     assert found == {"dns/53/tcp": 53, "dns/53/udp": 20_000}
     with pytest.raises(PortTaken, match="another process"):
         await ports.allocate("names", [dns("exact")], provider, {(53, "tcp")}, False)
+
+
+class DrainingGatewayProvider(MemoryProvider):
+    """A provider whose gateway still has the sockets of removed listeners."""
+
+    draining: Collection[int] = ()
+
+    async def is_host_port_free(self, port: int, protocol: str = "tcp", *, published: bool = True) -> bool:
+        is_draining = published and port in self.draining
+        return not is_draining and await super().is_host_port_free(port, protocol, published=published)
+
+
+@pytest.mark.parametrize(("publish", "host_port"), [("auto", None), ("prefer", 20_000), ("exact", 20_000)])
+async def test_stopped_application_keeps_a_udp_port_that_the_gateway_has_not_closed(
+    store: SqlStore, publish: str, host_port: int | None
+) -> None:
+    ports = HostPortAllocator(store.ledger, range(20_000, 20_010))
+    provider = DrainingGatewayProvider(network=AppNetwork(addresses=("a",), subnet="s"))
+    port = Port.model_validate({"port": 53, "protocol": "udp", "publish": publish, "host_port": host_port})
+    server = Component(name="dns", kind="api", image="a", ports=(port,))
+    await ports.allocate("names", [server], provider, set(), False)
+    provider.draining = {20_000, 20_001}
+    assert await ports.allocate("names", [server], provider, set(), False) == ({"dns/53/udp": 20_000}, [])
+    if publish != "exact":
+        provider.hold_port(20_000, "udp")
+        found, _ = await ports.allocate("names", [server], provider, set(), False)
+        assert found == {"dns/53/udp": 20_002}, "another process has its port, and another gateway may have the next"
 
 
 async def test_fallback_port_is_kept_with_note(store: SqlStore) -> None:
