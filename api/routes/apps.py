@@ -18,6 +18,7 @@ from api.views.traffic_stats import add_traffic_stats, fetch_component_traffic, 
 from iarnet.errors import (
     AlreadyExists,
     ChangeInProgress,
+    Conflict,
     InvalidUrl,
     NotFound,
     PrerequisiteMissing,
@@ -145,6 +146,37 @@ async def delete_app(
     if not keep_data:
         await authorize_resource(request, "volume.delete", Resource(kind="app", name=app))
     run = await start_app_deletion(context.store, starter, app, keep_data)
+    response.headers["Location"] = run.follow
+    return run
+
+
+@router.post(
+    "/{app}/discard",
+    operation_id="discardApp",
+    summary="Discard an imported application",
+    status_code=202,
+    responses=error_responses(NotFound, Conflict, ChangeInProgress, PrerequisiteMissing),
+    dependencies=[require("app.discard", "app")],
+)
+async def discard_app(
+    app: AppName, context: ContextDep, starter: StarterDep, request: Request, response: Response
+) -> RunAccepted:
+    """Start deleting an application that has never been deployed successfully and has no instances.
+
+    Its volumes are kept. If it has firewall rules or domains, the caller must be allowed to remove those.
+    """
+    store, resource = context.store, Resource(kind="app", name=app)
+    if (await store.apps.get(app)).revision or await store.ledger.list_leases(app=app):
+        raise Conflict(
+            f"{app} has been deployed, so it cannot be discarded.",
+            where=app,
+            hint=f"Run `iarnet delete {app}`, which needs the role operator.",
+        )
+    if await store.firewall.list_rules(app) or await store.firewall.list_rules(source_app=app):
+        await authorize_resource(request, "firewall.write", resource)
+    if await store.domains.list(app):
+        await authorize_resource(request, "traffic.write", resource)
+    run = await start_app_deletion(store, starter, app, keep_data=True)
     response.headers["Location"] = run.follow
     return run
 

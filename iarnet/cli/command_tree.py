@@ -56,7 +56,10 @@ from iarnet.cli.commands import (
 )
 
 HELP_SECTIONS = {
-    "Deploy": ("deploy", "import", "branches", "analyze", "plan", "export", "retry", "rollback", "cancel", "code"),
+    "Deploy": (
+        *("deploy", "import", "discard", "branches", "analyze", "plan"),
+        *("export", "retry", "rollback", "cancel", "code"),
+    ),
     "Manage applications": ("start", "stop", "restart", "scale", "exec", "delete", "env", "secrets", "volumes"),
     "Tasks": ("run", "tasks", "claims", "allocations"),
     "Inspect": ("apps", "status", "usage", "costs", "top", "logs", "events", "audit", "why", "simulate", "replay"),
@@ -103,6 +106,7 @@ COMMANDS: dict[str, Command] = {
     "restart": changes.restart_app,
     "scale": changes.scale_app,
     "delete": changes.delete_app,
+    "discard": changes.discard_app,
     "status": apps.show_status,
     "usage": usage.show_usage,
     "top": top.show_top,

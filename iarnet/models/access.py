@@ -19,6 +19,7 @@ Action = Literal[
     "app.create",
     "app.delete",
     "app.deploy",
+    "app.discard",
     "app.exec",
     "app.operate",
     "app.read",
@@ -78,6 +79,8 @@ Action = Literal[
 ]
 """What a request does. `app.deploy` changes the code that runs; `app.operate` stops, starts or scales it.
 
+`app.discard` deletes only an application that has never been deployed, and none of its volumes.
+
 `code.read` shows source code, which `app.read` does not. `code.write` saves edits; running them needs `app.deploy`.
 
 `task.run_process` is needed in addition to `task.run` for a task that runs directly on a host. It is meant for
@@ -132,6 +135,7 @@ ACTION_RULES: dict[Action, ActionRule] = {
     "app.create": ActionRule("project", "deployer"),
     "app.delete": ActionRule("project", "operator"),
     "app.deploy": ActionRule("project", "deployer"),
+    "app.discard": ActionRule("project", "deployer"),
     "app.exec": ActionRule("project", "administrator"),
     "app.operate": ActionRule("project", "deployer"),
     "app.read": ActionRule("project", "viewer"),

@@ -214,6 +214,17 @@ def delete_app(
     report_outcome(session, app, "delete", run, detach=detach)
 
 
+def discard_app(ctx: typer.Context, app: AppArgument, yes: YesOption = False, detach: DetachOption = False) -> None:
+    """Delete an application that was never deployed.
+
+    Unlike `iarnet delete`, this needs only the role deployer.
+    """
+    session = get_session(ctx)
+    confirm_action(session, f"Discard {app}?", yes=yes)
+    run = session.client.post("apps", validate_app_name(app), "discard")
+    report_outcome(session, app, "delete", run, detach=detach)
+
+
 def cancel_change(ctx: typer.Context, app: AppArgument) -> None:
     """Cancel the running deployment and roll it back."""
     session = get_session(ctx)

@@ -45,6 +45,7 @@ def error_json(result):
         (["start", "idle"], "Conflict", 5),
         (["retry", "idle"], "Conflict", 5),
         (["cancel", "shop"], "Conflict", 5),
+        (["discard", "shop", "--yes"], "Conflict", 5),
         (["status", "Shop!"], "InvalidInput", 3),
         (["deploy", "shop", "--set", "web"], "InvalidInput", 3),
         (["deploy", "shop", "--set", "a=1", "--set", "a=2"], "InvalidInput", 3),
@@ -332,6 +333,12 @@ def test_each_command_requests_its_change(call, args, cause):
     request = json.loads(document(result)["result"]["notes"][0])
     assert request["cause"] == cause
     assert request.get("keep_data", True) is (cause != "delete")
+
+
+def test_discard_keeps_volumes(call):
+    result = call("discard", "idle", "--yes", "--json")
+    request = json.loads(document(result)["result"]["notes"][0])
+    assert (request["cause"], request.get("keep_data", True)) == ("delete", True)
 
 
 def test_retry_says_what_it_repeats(call):

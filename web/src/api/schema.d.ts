@@ -696,6 +696,28 @@ export interface paths {
         patch: operations["patchApp"];
         trace?: never;
     };
+    "/api/v1/apps/{app}/discard": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Discard an imported application
+         * @description Start deleting an application that has never been deployed successfully and has no instances.
+         *
+         *     Its volumes are kept. If it has firewall rules or domains, the caller must be allowed to remove those.
+         */
+        post: operations["discardApp"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/v1/apps/{app}/components": {
         parameters: {
             query?: never;
@@ -5616,7 +5638,7 @@ export interface components {
              */
             groups: string[];
             /** Actions */
-            actions: ("account.manage" | "account.read" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.exec" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.impersonate" | "node.manage_secrets" | "node.read" | "node.read_files" | "node.read_logs" | "payload.decode" | "payload.encode" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
+            actions: ("account.manage" | "account.read" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.discard" | "app.exec" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.impersonate" | "node.manage_secrets" | "node.read" | "node.read_files" | "node.read_logs" | "payload.decode" | "payload.encode" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
             /**
              * Projects
              * @example {
@@ -5626,7 +5648,7 @@ export interface components {
              *     }
              */
             projects: {
-                [key: string]: ("account.manage" | "account.read" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.exec" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.impersonate" | "node.manage_secrets" | "node.read" | "node.read_files" | "node.read_logs" | "payload.decode" | "payload.encode" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
+                [key: string]: ("account.manage" | "account.read" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.discard" | "app.exec" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.impersonate" | "node.manage_secrets" | "node.read" | "node.read_files" | "node.read_logs" | "payload.decode" | "payload.encode" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
             };
             /** Expires At */
             expires_at: string | null;
@@ -13865,7 +13887,7 @@ export interface components {
             /** Roles */
             roles: components["schemas"]["RoleView"][];
             /** Member Actions */
-            member_actions: ("account.manage" | "account.read" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.exec" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.impersonate" | "node.manage_secrets" | "node.read" | "node.read_files" | "node.read_logs" | "payload.decode" | "payload.encode" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
+            member_actions: ("account.manage" | "account.read" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.discard" | "app.exec" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.impersonate" | "node.manage_secrets" | "node.read" | "node.read_files" | "node.read_logs" | "payload.decode" | "payload.encode" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
             /** Permissions */
             permissions: components["schemas"]["PermissionView"][];
         };
@@ -13887,9 +13909,9 @@ export interface components {
              *       "logs.read"
              *     ]
              */
-            project_actions: ("account.manage" | "account.read" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.exec" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.impersonate" | "node.manage_secrets" | "node.read" | "node.read_files" | "node.read_logs" | "payload.decode" | "payload.encode" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
+            project_actions: ("account.manage" | "account.read" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.discard" | "app.exec" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.impersonate" | "node.manage_secrets" | "node.read" | "node.read_files" | "node.read_logs" | "payload.decode" | "payload.encode" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
             /** All Projects Actions */
-            all_projects_actions: ("account.manage" | "account.read" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.exec" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.impersonate" | "node.manage_secrets" | "node.read" | "node.read_files" | "node.read_logs" | "payload.decode" | "payload.encode" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
+            all_projects_actions: ("account.manage" | "account.read" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.discard" | "app.exec" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.impersonate" | "node.manage_secrets" | "node.read" | "node.read_files" | "node.read_logs" | "payload.decode" | "payload.encode" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
         };
         /**
          * RollbackBody
@@ -15476,7 +15498,7 @@ export interface components {
              * Actions
              * @default []
              */
-            actions: ("account.manage" | "account.read" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.exec" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.impersonate" | "node.manage_secrets" | "node.read" | "node.read_files" | "node.read_logs" | "payload.decode" | "payload.encode" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
+            actions: ("account.manage" | "account.read" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.discard" | "app.exec" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.impersonate" | "node.manage_secrets" | "node.read" | "node.read_files" | "node.read_logs" | "payload.decode" | "payload.encode" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
         };
         /**
          * Topology
@@ -16317,7 +16339,7 @@ export interface components {
              * Actions
              * @default []
              */
-            actions?: ("account.manage" | "account.read" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.exec" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.impersonate" | "node.manage_secrets" | "node.read" | "node.read_files" | "node.read_logs" | "payload.decode" | "payload.encode" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
+            actions?: ("account.manage" | "account.read" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.discard" | "app.exec" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.impersonate" | "node.manage_secrets" | "node.read" | "node.read_files" | "node.read_logs" | "payload.decode" | "payload.encode" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
         };
         /**
          * PlacementConstraints
@@ -18310,6 +18332,36 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["AppView"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    discardApp: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                app: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            202: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["RunAccepted"];
                 };
             };
             default: {

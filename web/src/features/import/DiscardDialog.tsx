@@ -16,7 +16,7 @@ export function DiscardDialog({ app, onClose, onStarted }: DiscardDialogProps) {
   const t = useT();
   const client = useQueryClient();
   async function discard() {
-    const run = await unwrap(api.DELETE("/api/v1/apps/{app}", { params: { path: { app } } }));
+    const run = await unwrap(api.POST("/api/v1/apps/{app}/discard", { params: { path: { app } } }));
     onStarted?.();
     waitForRun(run.workflow_id, run.run_id).then(() => {
       client.removeQueries({ queryKey: ["app", app] });

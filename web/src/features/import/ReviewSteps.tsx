@@ -51,7 +51,7 @@ export function ReviewSteps({ name }: { name: string }) {
         }
         actions={
           git && (
-            <Can action="app.delete" project={query.data?.project}>
+            <Can action="app.discard" project={query.data?.project}>
               <Button onClick={() => setDiscarding(true)}>
                 <Trash2 />
                 {t("discardImport")}

@@ -35,7 +35,7 @@ export function UnfinishedImports() {
             <Button size="sm" asChild>
               <Link to={`/import?app=${name}`}>{t("continue")}</Link>
             </Button>
-            <Can action="app.delete" project={project}>
+            <Can action="app.discard" project={project}>
               <IconButton size="sm" label={t("discardName", { name })} onClick={() => setDiscarding(name)}>
                 <Trash2 />
               </IconButton>
