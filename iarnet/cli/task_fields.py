@@ -11,7 +11,8 @@ SpecFields = dict[str, Any]
 """Fields of a `TaskSpec` as JSON values. A field that is absent keeps its default."""
 
 
-def _parse_size_with_unit(text: str) -> int:
+def parse_size_with_unit(text: str) -> int:
+    """Parse a size into bytes. Raises `ValueError` if it is malformed, or is a small number without a unit."""
     # A small number is more likely a forgotten unit than a number of bytes.
     if text.isdecimal() and 0 < len(text.lstrip("0")) <= len("999999"):
         raise ValueError(f"needs a unit, such as {text}Mi")
@@ -20,11 +21,11 @@ def _parse_size_with_unit(text: str) -> int:
 
 QUANTITIES: dict[str, tuple[tuple[str, ...], Callable[[str], float]]] = {
     "cpu": (("resources", "cpu_millis"), parse_milli_units),
-    "memory": (("resources", "memory_bytes"), _parse_size_with_unit),
-    "storage": (("resources", "storage_bytes"), _parse_size_with_unit),
+    "memory": (("resources", "memory_bytes"), parse_size_with_unit),
+    "storage": (("resources", "storage_bytes"), parse_size_with_unit),
     "gpu": (("resources", "gpu_millis"), parse_milli_units),
     "bandwidth": (("resources", "bandwidth_bps"), parse_bandwidth),
-    "gpu_memory": (("devices", "gpu_memory_bytes"), _parse_size_with_unit),
+    "gpu_memory": (("devices", "gpu_memory_bytes"), parse_size_with_unit),
     "timeout": (("timeout_s",), parse_duration),
     "stop_grace_period": (("stop_grace_period_s",), parse_duration),
 }

@@ -8,8 +8,10 @@ import typer
 
 from iarnet.cli.arguments import is_app_name
 from iarnet.cli.session import CliSession, get_session
+from iarnet.cli.task_fields import parse_size_with_unit
 from iarnet.errors import InvalidInput
-from iarnet.models.quantity import format_uptime, parse_bandwidth, parse_duration, parse_milli_units, parse_size
+from iarnet.models.container import MIN_BANDWIDTH_BPS
+from iarnet.models.quantity import format_uptime, parse_bandwidth, parse_duration, parse_milli_units
 from iarnet.models.quota import KIND_NAMES, QuotaKind, format_amount
 
 _NO_LIMIT = "none"
@@ -61,10 +63,10 @@ def set_quota(
     session, path = get_session(ctx), ("projects", _validate(project), "quota")
     limits: tuple[tuple[str, str, _Text, Callable[[str], float]], ...] = (
         ("cpu_millis", "--cpu", cpu, parse_milli_units),
-        ("memory_bytes", "--memory", memory, parse_size),
+        ("memory_bytes", "--memory", memory, parse_size_with_unit),
         ("gpu_millis", "--gpus", gpus, lambda text: 1000 * _parse_count(text)),
-        ("storage_bytes", "--storage", storage, parse_size),
-        ("bandwidth_bps", "--bandwidth", bandwidth, parse_bandwidth),
+        ("storage_bytes", "--storage", storage, parse_size_with_unit),
+        ("bandwidth_bps", "--bandwidth", bandwidth, _parse_rate),
         ("workloads", "--workloads", workloads, _parse_count),
         ("monthly_spend", "--monthly-spend", monthly_spend, _parse_amount),
     )
@@ -106,6 +108,13 @@ def _parse_count(text: str) -> int:
     if not (text.isascii() and text.isdigit()):
         raise ValueError("must be a whole number")
     return int(text)
+
+
+def _parse_rate(text: str) -> int:
+    rate = parse_bandwidth(text)
+    if text.isdecimal() and 0 < rate < MIN_BANDWIDTH_BPS:
+        raise ValueError(f"needs a unit, such as {text}Mbit")
+    return rate
 
 
 def _parse_amount(text: str) -> float:
