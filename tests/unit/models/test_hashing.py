@@ -28,7 +28,17 @@ MODELS = (
     Volume,
 )
 NOT_HASHED = {
-    InstanceSpec: {"name", "owner", "revision", "epoch", "gateway_hosts", "network_size", "max_price", "devices"}
+    InstanceSpec: {
+        "name",
+        "owner",
+        "revision",
+        "epoch",
+        "gateway_hosts",
+        "network_size",
+        "max_price",
+        "devices",
+        "project",
+    }
 }
 SPEC = InstanceSpec(
     name="iarnet-shop-web-r1-0",
@@ -67,6 +77,7 @@ def test_defaults_match_golden_value() -> None:
         for model in MODELS
         for name, field in model.model_fields.items()
         if not field.is_required() and field.default and not isinstance(field.default, BaseModel)
+        if name not in NOT_HASHED.get(model, ())
     }
     digest = hashlib.sha256(json.dumps(defaults, sort_keys=True).encode()).hexdigest()[:16]
     assert (HASH_VERSION, digest) == (2, "ac7170e27c778246")
