@@ -1,16 +1,18 @@
 """Routes for an application's overrides, which apply without a commit."""
 
-from fastapi import APIRouter
+from fastapi import APIRouter, Request
 
 from api.deps import ContextDep
 from api.errors import error_responses
-from api.permissions import require
+from api.permissions import authorize_resource, require
 from api.schemas.requests import OverridesPatch
 from api.secret_scope import SecretScopeDep
-from iarnet.analysis.overrides import validate_override_values
+from iarnet.analysis.overrides import parse_capabilities, validate_override_values
 from iarnet.errors import NotFound
+from iarnet.models.access import Resource
 from iarnet.models.app import AppOverrides
 from iarnet.models.base import AppName
+from iarnet.models.component import UNPRIVILEGED_CAPABILITIES
 from iarnet.secrets.base import split_secret_name
 
 router = APIRouter(prefix="/api/v1/apps/{app}/settings", tags=["settings"], responses=error_responses(NotFound))
@@ -26,11 +28,14 @@ async def get_overrides(app: AppName, context: ContextDep) -> AppOverrides:
     "", operation_id="patchSettings", summary="Update overrides", dependencies=[require("app.configure", "app")]
 )
 async def patch_overrides(
-    app: AppName, patch: OverridesPatch, context: ContextDep, scope: SecretScopeDep
+    app: AppName, patch: OverridesPatch, context: ContextDep, scope: SecretScopeDep, request: Request
 ) -> AppOverrides:
     """Merge overrides for the next deployment. Setting a key's value clears its secret, and vice versa."""
     old = (await context.store.apps.get(app)).settings
     validate_override_values({key: value for key, value in patch.values.items() if value})
+    # Otherwise the next deployment by someone who has the permission would approve them unseen.
+    if any(_grants_privileges(key, value) for key, value in patch.values.items() if value != old.values.get(key)):
+        await authorize_resource(request, "app.add_capabilities", Resource(kind="app", name=app))
     secrets = await scope.require_all(patch.secrets)
     settings = AppOverrides(
         values=_merge(old.values, patch.values, patch.secrets),
@@ -40,6 +45,11 @@ async def patch_overrides(
     )
     await context.store.apps.set_overrides(app, settings)
     return _with_given_names(settings)
+
+
+def _grants_privileges(key: str, value: str | None) -> bool:
+    is_capabilities = key.partition(".")[2] == "capabilities"
+    return is_capabilities and not UNPRIVILEGED_CAPABILITIES.issuperset(parse_capabilities(value or ""))
 
 
 def _with_given_names(overrides: AppOverrides) -> AppOverrides:

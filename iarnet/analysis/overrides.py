@@ -115,6 +115,11 @@ def validate_override_values(values: Mapping[str, str]) -> None:
     apply_overrides(Analysis(tree="", components=placeholders), overrides)
 
 
+def parse_capabilities(value: str) -> tuple[str, ...]:
+    """Return the Linux capabilities that an override lists, in upper case and without `CAP_`."""
+    return tuple(name.removeprefix("CAP_") for name in value.replace(",", " ").upper().split())
+
+
 def _with_app_variables(component: Component, analysis: Analysis, overrides: AppOverrides) -> Component:
     """Set the application variables in a component's environment, unless it is a backing service.
 
@@ -370,7 +375,5 @@ _FIELD_SETTERS: dict[str, Callable[[Component, str], dict[str, Any]]] = {
     "stop_grace_period": _duration_setter("stop_grace_period"),
     "user": lambda _, value: {"user": value or None},
     "working_dir": lambda _, value: {"working_dir": value or None},
-    "capabilities": lambda _, value: {
-        "capabilities": tuple(name.removeprefix("CAP_") for name in value.replace(",", " ").upper().split())
-    },
+    "capabilities": lambda _, value: {"capabilities": parse_capabilities(value)},
 }

@@ -206,3 +206,17 @@ async def test_private_endpoint_needs_a_role_in_all_projects(
     assert await add(address, operator) == 403
     assert await add("192.0.2.7", operator) == 201
     assert await add(address, bearer(await add_user(api_context, "olga", "operator", None))) == 201
+
+
+async def test_storing_a_privileged_capability_needs_its_permission(
+    api_context: ApiContext, client: httpx.AsyncClient, operator: dict[str, str]
+) -> None:
+    async def store(value: str | None, headers: dict[str, str]) -> int:
+        body = {"values": {"web.capabilities": value}}
+        return (await client.patch(f"/api/v1/apps/{OWN_APP}/settings", json=body, headers=headers)).status_code
+
+    assert await store("chown,cap_sys_admin", operator) == 403
+    assert "web.capabilities" not in (await api_context.store.apps.get(OWN_APP)).settings.values
+    assert await store("chown", operator) == 200
+    assert await store("SYS_ADMIN", bearer(await add_user(api_context, "root", "administrator", None))) == 200
+    assert await store(None, operator) == 200
