@@ -608,7 +608,8 @@ def _create_activities(
     revisions = RevisionResolver(store, sources, secrets, name_image, apply_overrides, utc_now, analyzer, providers)
     docker = settings.docker
     allowed_ports = docker.port_range if docker.publish_ports else None
-    policy = PublishPolicy(docker.publish_address, allowed_ports, docker.network_pool)
+    gateway_ports = (settings.gateway.http_port, settings.gateway.https_port) if settings.gateway.enabled else ()
+    policy = PublishPolicy(docker.publish_address, allowed_ports, docker.network_pool, gateway_ports)
     ports = HostPortAllocator(store.ledger, docker.port_range, policy, store.projects)
     https_port = settings.gateway.https_port
     contexts = PlacementContexts(store, node, settings.placement_context)
@@ -776,6 +777,7 @@ def _create_api_context(
         temporal_ui=connected.ui,
         allowed_hosts=(*settings.allowed_hosts, settings.api_address.host),
         shared_git_directory=settings.git.shared_directory,
+        network_pool=settings.docker.network_pool,
         region=settings.agent.region,
         datacenter=settings.agent.datacenter,
         configured_policy=settings.scheduler.policy,

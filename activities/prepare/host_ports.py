@@ -7,7 +7,7 @@ from iarnet.errors import PortTaken
 from iarnet.models.component import Component
 from iarnet.models.lease import HostPort
 from iarnet.models.plan import WARNING_PREFIX
-from iarnet.models.project import FOREIGN_APP
+from iarnet.models.project import DEFAULT_PROJECT, FOREIGN_APP
 from iarnet.planning.desired_state import published_ports
 from iarnet.planning.publish_policy import PublishPolicy
 from iarnet.providers.base import Provider
@@ -15,6 +15,8 @@ from iarnet.providers.capabilities import require_host_ports
 from iarnet.runtime import fault_injection
 from iarnet.store.base import ResourceLedger
 from iarnet.store.project_repository import ProjectRepository
+
+_GATEWAY_HOLDER = ("@gateway", "")
 
 
 class HostPortAllocator:
@@ -55,7 +57,7 @@ class HostPortAllocator:
         Raises:
             PortTaken: A required port is in use, or the pool is exhausted.
         """
-        claims = await self._ledger.list_ports(provider.info.id)
+        claims = await self._list_holders(app, provider)
         pool, policy = self._select_range(provider)
         released_keys = _released_keys(app, components, claims, untouched)
         chosen: dict[str, int] = {}
@@ -88,6 +90,18 @@ class HostPortAllocator:
         for provider_id, key in claims.keys() - unchanged:
             await self._ledger.claim_port(provider_id, app, key, claims[provider_id, key])
 
+    async def _list_holders(self, app: str, provider: Provider) -> dict[HostPort, tuple[str, str]]:
+        """Return the ledger's claims and, for an application outside the default project, the gateway's ports.
+
+        The gateway opens its ports only with the first domain, and a listener on a single address takes precedence
+        over it. That listener would receive the requests for the domains of every project.
+        """
+        claims = await self._ledger.list_ports(provider.info.id)
+        owners = await self._projects.find_projects("app", {app}) if self._projects else {}
+        if owners.get(app, DEFAULT_PROJECT) == DEFAULT_PROJECT:
+            return claims
+        return claims | {(port, "tcp"): _GATEWAY_HOLDER for port in self.policy.gateway_ports}
+
     def _select_range(self, provider: Provider) -> tuple[range, PublishPolicy]:
         """Return the pool and the policy for a provider. On a peer, its owner's range applies."""
         if limits := provider.info.capabilities.host_port_range:
@@ -118,7 +132,15 @@ class HostPortAllocator:
             owned = holder == (app, key) or transferable
             if owned and host_port in bound_by_app:
                 return True
-            return (owned or holder is None) and await require_host_ports(provider).is_host_port_free(port, transport)
+            if not (owned or holder is None):
+                return False
+            host = require_host_ports(provider)
+            if await host.is_host_port_free(port, transport):
+                return True
+            # Envoy keeps the socket of a removed UDP listener for ten minutes, and reuses it if the listener returns.
+            # The check for a private address ignores the sockets of gateways.
+            may_linger = owned and transport == "udp" and _has_local_gateway(provider)
+            return may_linger and await host.is_host_port_free(port, transport, published=False)
 
         async def try_claim(port: int) -> bool:
             """Claim the port. This can fail if another application claimed it after `claims` was read."""
@@ -134,7 +156,7 @@ class HostPortAllocator:
             limits = provider.info.capabilities.host_port_range
             if limits and not limits[0] <= wanted <= limits[1]:
                 raise _port_range_error(app, key, wanted, provider.info.id, limits)
-            holder = (await self._ledger.list_ports(provider.info.id)).get((wanted, transport))
+            holder = (await self._list_holders(app, provider)).get((wanted, transport))
             raise _port_taken_error(app, key, wanted, await self._describe_holder(app, holder))
         current = next((port for (port, _), holder in claims.items() if holder == (app, key)), None)
         pool, policy = self._select_range(provider)
@@ -150,10 +172,16 @@ class HostPortAllocator:
     async def _describe_holder(self, app: str, holder: tuple[str, str] | None) -> str:
         if holder is None:
             return "another process on the host"
+        if holder == _GATEWAY_HOLDER:
+            return "the gateway"
         owners = await self._projects.find_projects("app", {app, holder[0]}) if self._projects else {}
         if owners.get(app) != owners.get(holder[0]):
             return FOREIGN_APP
         return f"{holder[1].split('/')[0]} of application {holder[0]}"
+
+
+def _has_local_gateway(provider: Provider) -> bool:
+    return provider.info.capabilities.networking == "gateway" and provider.info.origin == "internal"
 
 
 def _is_same_component(holder: tuple[str, str], app: str, key: str) -> bool:

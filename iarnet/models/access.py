@@ -19,6 +19,7 @@ Action = Literal[
     "app.create",
     "app.delete",
     "app.deploy",
+    "app.discard",
     "app.exec",
     "app.operate",
     "app.read",
@@ -82,6 +83,8 @@ Action = Literal[
 ]
 """What a request does. `app.deploy` changes the code that runs; `app.operate` stops, starts or scales it.
 
+`app.discard` deletes only an application that has never been deployed, and none of its volumes.
+
 `code.read` shows source code, which `app.read` does not. `code.write` saves edits; running them needs `app.deploy`.
 
 `task.run_process` is needed in addition to `task.run` for a task that runs directly on a host. It is meant for
@@ -136,6 +139,7 @@ ACTION_RULES: dict[Action, ActionRule] = {
     "app.create": ActionRule("project", "deployer"),
     "app.delete": ActionRule("project", "operator"),
     "app.deploy": ActionRule("project", "deployer"),
+    "app.discard": ActionRule("project", "deployer"),
     "app.exec": ActionRule("project", "administrator"),
     "app.operate": ActionRule("project", "deployer"),
     "app.read": ActionRule("project", "viewer"),
@@ -270,9 +274,14 @@ class Principal(Value):
             return None
         return frozenset(name for name in self.projects if all(self.is_allowed(each, name) for each in actions))
 
+    @property
+    def can_see_all_projects(self) -> bool:
+        """Whether it may perform some action in every project."""
+        return not self.actions.isdisjoint(PROJECT_ACTIONS)
+
     def can_see(self, project: str) -> bool:
         """Return whether it may know that a project, and what is in it, exists."""
-        return project in self.projects or not self.actions.isdisjoint(PROJECT_ACTIONS)
+        return project in self.projects or self.can_see_all_projects
 
     def restrict(self, actions: Collection[Action] | None = None, projects: ProjectFilter = None) -> Self:
         """Return a copy with at most these actions, in at most these projects. None restricts nothing.

@@ -183,3 +183,40 @@ async def test_user_gets_nothing_that_is_derived_from_the_token(
     assert visits[0].headers["set-cookie"] != visits[1].headers["set-cookie"]
     assert (await anonymous_client.get("/openapi.json")).status_code == 200
     assert (await anonymous_client.get("/api/v1/codec", headers=bearer(token))).status_code == 403
+
+
+async def test_binding_does_not_redirect_an_administrator(api_context: ApiContext, client: httpx.AsyncClient) -> None:
+    root = bearer(await add_user(api_context, "root", "administrator", None))
+    lead = bearer(await add_user(api_context, "lead", "administrator", OWN))
+    binding = f"/api/v1/projects/{OWN}/role-bindings/user/root"
+    (await client.put(binding, json={"role": "viewer"}, headers=lead)).raise_for_status()
+    (await client.put("/api/v1/secrets/key", json={"value": "sesame"}, headers=root)).raise_for_status()
+    assert (await client.get("/api/v1/secrets", headers=lead)).json() == {"names": []}
+    assert await api_context.secrets.get("key") == "sesame"
+
+
+@pytest.mark.parametrize("address", ["172.17.0.2", "::ffff:172.18.0.2", "10.42.0.7", "fd00::2"])
+async def test_private_endpoint_needs_a_role_in_all_projects(
+    api_context: ApiContext, client: httpx.AsyncClient, operator: dict[str, str], address: str
+) -> None:
+    async def add(address: str, headers: dict[str, str]) -> int:
+        body = {"app": OWN_APP, "component": "web", "address": address}
+        return (await client.post("/api/v1/communication/endpoints", json=body, headers=headers)).status_code
+
+    assert await add(address, operator) == 403
+    assert await add("192.0.2.7", operator) == 201
+    assert await add(address, bearer(await add_user(api_context, "olga", "operator", None))) == 201
+
+
+async def test_storing_a_privileged_capability_needs_its_permission(
+    api_context: ApiContext, client: httpx.AsyncClient, operator: dict[str, str]
+) -> None:
+    async def store(value: str | None, headers: dict[str, str]) -> int:
+        body = {"values": {"web.capabilities": value}}
+        return (await client.patch(f"/api/v1/apps/{OWN_APP}/settings", json=body, headers=headers)).status_code
+
+    assert await store("chown,cap_sys_admin", operator) == 403
+    assert "web.capabilities" not in (await api_context.store.apps.get(OWN_APP)).settings.values
+    assert await store("chown", operator) == 200
+    assert await store("SYS_ADMIN", bearer(await add_user(api_context, "root", "administrator", None))) == 200
+    assert await store(None, operator) == 200

@@ -45,6 +45,7 @@ def error_json(result):
         (["start", "idle"], "Conflict", 5),
         (["retry", "idle"], "Conflict", 5),
         (["cancel", "shop"], "Conflict", 5),
+        (["discard", "shop", "--yes"], "Conflict", 5),
         (["status", "Shop!"], "InvalidInput", 3),
         (["deploy", "shop", "--set", "web"], "InvalidInput", 3),
         (["deploy", "shop", "--set", "a=1", "--set", "a=2"], "InvalidInput", 3),
@@ -54,6 +55,9 @@ def error_json(result):
         (["deploy", "ext::sh -c id"], "InvalidUrl", 3),
         (["import", "https://ann:hunter2@example.org/x.git"], "InvalidUrl", 3),
         (["deploy", "shop", "--set", "web.memory=512"], "InvalidInput", 3),
+        (["quotas", "set", "default", "--memory", "16"], "InvalidInput", 3),
+        (["quotas", "set", "default", "--storage", "100"], "InvalidInput", 3),
+        (["quotas", "set", "default", "--bandwidth", "100"], "InvalidInput", 3),
         (["scale", "shop", "web=many"], "InvalidInput", 3),
         (["scale", "shop", "web"], "InvalidInput", 3),
         (["delete", "shop"], "InvalidInput", 3),
@@ -332,6 +336,12 @@ def test_each_command_requests_its_change(call, args, cause):
     request = json.loads(document(result)["result"]["notes"][0])
     assert request["cause"] == cause
     assert request.get("keep_data", True) is (cause != "delete")
+
+
+def test_discard_keeps_volumes(call):
+    result = call("discard", "idle", "--yes", "--json")
+    request = json.loads(document(result)["result"]["notes"][0])
+    assert (request["cause"], request.get("keep_data", True)) == ("delete", True)
 
 
 def test_retry_says_what_it_repeats(call):
