@@ -16,8 +16,8 @@ from iarnet.models.audit import AuditEntry, AuditFilter, AuditOutcome
 SCOPE_KEY = "iarnet.audit"
 LOGIN_ACTION = "auth.login"
 _DENIAL_CODES = frozenset(kind.__name__ for kind in (Unauthorized, Forbidden, TooManyRequests))
-# These change nothing, but need POST for their bodies, and tools repeat them often.
-_QUERY_ACTIONS = frozenset({"payload.decode", "placement.simulate"})
+UNRECORDED_ACTIONS = frozenset({"payload.decode", "placement.simulate", "service.renew"})
+"""These need POST, but change nothing or only an expiry time, and tools repeat them often."""
 
 log = structlog.get_logger("api")
 
@@ -137,7 +137,7 @@ async def record_intent(connection: HTTPConnection) -> None:
     if connection.scope["type"] == "websocket":
         is_change = not audit.action.endswith(".read")
     else:
-        is_change = connection.scope["method"] not in ("GET", "HEAD") and audit.action not in _QUERY_ACTIONS
+        is_change = connection.scope["method"] not in ("GET", "HEAD") and audit.action not in UNRECORDED_ACTIONS
     if is_change:
         describe_operation(audit, connection)
         await audit.begin_change()

@@ -34,6 +34,7 @@ from iarnet.observability.log_buffer import LogBuffer
 from iarnet.providers.base import ImageCatalog, Providers
 from iarnet.registries.client import RegistryClient
 from iarnet.secrets.base import SecretStore
+from iarnet.services.registry import ServiceRegistry
 from iarnet.sharing.leases import LeaseService
 from iarnet.sources.base import CodeRepository
 from iarnet.store.base import Store
@@ -103,6 +104,7 @@ class ApiContext:
     tasks: TaskService | None = None
     groups: GroupService | None = None
     gateway: Gateway | None = None
+    service_registry: ServiceRegistry | None = None
     http_port: int = 80
     https_port: int = 443
     authority: Callable[[], Awaitable[str]] | None = None
@@ -119,6 +121,11 @@ class ApiContext:
     rate_limiter: RateLimiter = field(default_factory=RateLimiter)
     port_checker: PublishedPortChecker = field(default_factory=PublishedPortChecker)
     volume_sizes: MeasurementCache[tuple[str, str, str], int | None] = field(default_factory=MeasurementCache)
+
+    @cached_property
+    def services(self) -> ServiceRegistry:
+        """The service registry. Unless `service_registry` is set, it has no gateway."""
+        return self.service_registry or ServiceRegistry(self.store, self.clock)
 
     @cached_property
     def identity(self) -> IdentityServices:

@@ -50,6 +50,7 @@ _PATH_PARAMETERS: dict[ResourceKind, str] = {
     "route": "route_id",
     "run": "workflow_id",
     "secret": "name",
+    "service": "service",
     "task": "task_id",
     "token": "token_id",
     "user": "username",

@@ -28,6 +28,8 @@ IarnetError
 │   └── InstanceExited, NotReady, WrongPort
 ├── GatewayError 502
 │   └── GatewayUnavailable 503 (retryable), GatewayRefused 422
+├── ServiceError 502
+│   └── ServiceUnavailable 503, ServiceTimeout 504
 ├── AuthorityError 502
 │   └── AuthorityUnavailable 503, AuthorityRefused 422, RateLimited 429
 ├── BackupError 502
@@ -351,6 +353,24 @@ class GatewayRefused(GatewayError):
     """The gateway rejected a configuration and keeps the last accepted one."""
 
     status = 422
+
+
+class ServiceError(IarnetError):
+    """A registered service sent no usable response. The request may have reached it."""
+
+    status = 502
+
+
+class ServiceUnavailable(ServiceError):
+    """A registered service has no endpoint that takes a call. The request has reached none."""
+
+    status = 503
+
+
+class ServiceTimeout(ServiceError):
+    """A registered service did not respond in time."""
+
+    status = 504
 
 
 class AuthorityError(IarnetError):

@@ -111,6 +111,7 @@ from workers.wiring.quotas import create_reclaimer
 from workers.wiring.registries import create_registry_client
 from workers.wiring.relays import NodeRelays
 from workers.wiring.remote_gateways import RemoteGateways, get_gateway_image
+from workers.wiring.services import open_service_registry
 from workers.wiring.sharing import NodeSharing
 from workers.wiring.tasks import NodeTasks
 from workers.wiring.volumes import run_volume_janitor
@@ -226,7 +227,8 @@ async def run_node(
                 await stack.enter_async_context(run_in_background(tasks.groups.run(), "groups"))
             await supervisor.wait_for_host_providers()
             services = _create_api_context(settings, adapters, supervisor, tasks, connected, token, network)
-            api.context = services
+            registry = await stack.enter_async_context(open_service_registry(settings, adapters.store, utc_now))
+            services = api.context = replace(services, service_registry=registry)
             url = await stack.enter_async_context(run_api_server(settings, services))
             stack.enter_context(publish_address(settings.address_file, url))
             host_history = services.host.run(adapters.store, settings.node_name, utc_now)

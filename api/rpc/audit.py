@@ -7,7 +7,7 @@ from urllib.parse import unquote
 
 import grpc
 
-from api.audit import RequestAudit
+from api.audit import UNRECORDED_ACTIONS, RequestAudit
 from api.rate_limits import RateLimiter
 from api.rpc.project_calls import attach_audit
 from iarnet.audit.log import AuditLog
@@ -63,7 +63,7 @@ class RpcAuditor:
             audit = self._create_audit(call, context)
             try:
                 self.limiter.admit_request(call.principal, audit.source)
-                if not audit.action.endswith(".read"):
+                if not (audit.action.endswith(".read") or audit.action in UNRECORDED_ACTIONS):
                     await audit.begin_change()
             except IarnetError as error:
                 audit.error = error.code

@@ -17,6 +17,13 @@ from api.revocation import RevocationWatch
 from api.rpc.audit import RpcAuditor, RpcCall
 from api.rpc.peer import UNARY_METHODS
 from api.rpc.project_calls import ADMISSION, Admission, ContextSource, add_project_service
+from api.rpc.services import (
+    DISCOVERY_SERVICE,
+    GATEWAY_SERVICE,
+    SERVICE_PERMISSIONS,
+    DiscoveryServicer,
+    GatewayServicer,
+)
 from iarnet.errors import IarnetError, Unauthorized
 from iarnet.identity.verifier import UserPrincipal
 from iarnet.models.access import ANONYMOUS, Action, Principal, Resource
@@ -41,12 +48,16 @@ REQUIRED_PERMISSIONS: dict[str, tuple[Action, Resource]] = {
     f"/{health.SERVICE_NAME}/List": ("node.read", _NODE),
     f"/{health.SERVICE_NAME}/Watch": ("node.read", _NODE),
     f"/{reflection.SERVICE_NAME}/ServerReflectionInfo": ("docs.read", _NODE),
+    **SERVICE_PERMISSIONS,
 }
 """The action and resource that each method requires. A method that is neither listed nor public is denied.
 
 For any resource but the node, the action is needed in some project, and the method checks the one that it acts in.
 """
-_PROJECT_SERVICES: tuple[tuple[ServiceDescriptor, object], ...] = ()
+_PROJECT_SERVICES: tuple[tuple[ServiceDescriptor, object], ...] = (
+    (DISCOVERY_SERVICE, DiscoveryServicer()),
+    (GATEWAY_SERVICE, GatewayServicer()),
+)
 """The services whose methods act in a project, with their servicers; see `add_project_service`."""
 # With SO_REUSEPORT, two nodes could bind the same port and each receive some of the calls.
 _OPTIONS = (

@@ -16,6 +16,7 @@ _READERS: dict[str, tuple[Action, ResourceKind | None]] = {
     "project": ("project.read", "project"),
     "provider": ("provider.read", None),
     "resource": ("resource.read", "resource"),
+    "service": ("service.read", "project"),
     "task": ("task.read", "task"),
     "task_template": ("task.read", None),
     "user": ("user.read", None),

@@ -41,6 +41,7 @@ from iarnet.cli.commands import (
     run,
     scheduler,
     secrets,
+    services,
     simulate,
     task_files,
     task_templates,
@@ -60,7 +61,7 @@ HELP_SECTIONS = {
     "Manage applications": ("start", "stop", "restart", "scale", "exec", "delete", "env", "secrets", "volumes"),
     "Tasks": ("run", "tasks", "claims", "allocations"),
     "Inspect": ("apps", "status", "usage", "costs", "top", "logs", "events", "audit", "why", "simulate", "replay"),
-    "Traffic": ("domains", "routes", "endpoints", "firewall", "ca"),
+    "Traffic": ("domains", "routes", "endpoints", "services", "firewall", "ca"),
     "Sign in": ("login", "logout", "whoami", "context"),
     "Access": ("projects", "roles", "users", "tokens"),
     "Node and providers": (
@@ -145,6 +146,22 @@ COMMANDS: dict[str, Command] = {
     "domains": Group(
         "List and manage domains.",
         {"ls": domains.list_domains, "add": domains.add_domain, "rm": domains.remove_domain},
+    ),
+    "services": Group(
+        "List, register, call and configure services.",
+        {
+            "ls": services.list_services,
+            "show": services.show_service,
+            "register": services.register_service,
+            "renew": services.renew_service,
+            "rm": services.remove_service,
+            "call": services.call_service,
+            "expose": services.expose_service,
+            "unexpose": services.unexpose_service,
+            "config": services.show_config,
+            "configure": services.set_config,
+            "history": services.list_config_versions,
+        },
     ),
     "firewall": Group(
         "List and manage firewall rules.",

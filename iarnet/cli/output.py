@@ -16,7 +16,7 @@ from iarnet.models.project import DEFAULT_PROJECT
 
 _STATUS_STYLES = {
     "green": ("healthy", "completed", "kept", "succeeded", "running", "active", "alive", "ok", "ready"),
-    "bold red": ("failed", "fail", "unreachable", "dead", "revoked", "denied", "timed_out", "lost"),
+    "bold red": ("failed", "fail", "unhealthy", "unreachable", "dead", "revoked", "denied", "timed_out", "lost"),
     "yellow": (
         "not released",
         "degraded",

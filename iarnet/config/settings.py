@@ -48,6 +48,7 @@ from iarnet.config.sections import (
     TlsSettings,
     parse_address,
 )
+from iarnet.config.services import ServiceGatewaySettings
 from iarnet.config.sharing import SharingSettings
 from iarnet.config.sources import (
     CollectionKind,
@@ -64,6 +65,7 @@ from iarnet.errors import InvalidConfig
 from iarnet.models.base import Value
 from iarnet.models.quantity import Millis, format_milli_units, format_size
 from iarnet.models.scheduler import NodeLocation, PlacementContext, ProviderAttributes
+from iarnet.models.service_registry import ExternalServiceName, ServiceDeclaration
 
 
 class Settings(Value):
@@ -111,6 +113,9 @@ class Settings(Value):
         default=(),
         description="devices that NVML does not report, each with `id`, `kind`, `model`, `memory` and `paths`",
     )
+    services: dict[ExternalServiceName, ServiceDeclaration] = Field(
+        default={}, description="external services of the project `default` by name, each with its `endpoints`"
+    )
     agent: AgentSettings = AgentSettings()
     resources: ResourceSettings = ResourceSettings()
     resource_limits: ResourceLimits = ResourceLimits()
@@ -131,6 +136,7 @@ class Settings(Value):
     docker: DockerSettings = DockerSettings()
     kubernetes: KubernetesSettings = KubernetesSettings()
     gateway: GatewaySettings = GatewaySettings()
+    service_gateway: ServiceGatewaySettings = ServiceGatewaySettings()
     analysis: AnalysisSettings = AnalysisSettings()
     builds: BuildSettings = BuildSettings()
     git: GitSettings = GitSettings()
@@ -163,6 +169,11 @@ class Settings(Value):
         """The separate listen address of `CodeAnalysisService`, if any, resolved like `api_address`."""
         text = self.grpc.analysis_listen_addr
         return self._resolve_listen_address(text, tls_enabled=self.grpc_tls.enabled) if text else None
+
+    @property
+    def direct_call_address(self) -> SocketAddress:
+        """The service gateway's listen address, resolved like `api_address`."""
+        return self._resolve_listen_address(self.service_gateway.listen_addr, tls_enabled=self.tls.enabled)
 
     @property
     def grpc_tls(self) -> TlsSettings:
@@ -272,6 +283,8 @@ def format_config_value(field: str, value: Any) -> Any:
     if isinstance(value, BaseModel):
         fields = type(value).model_fields
         return {fields[name].alias or name: format_config_value(name, each) for name, each in value}
+    if isinstance(value, dict):
+        return {name: format_config_value("", each) for name, each in value.items()}
     return [format_config_value("", each) for each in value] if isinstance(value, tuple) else value
 
 

@@ -3,12 +3,15 @@
 from typing import Literal, NamedTuple
 
 SubjectKind = Literal[
-    "app", "provider", "peer", "group", "pool", "project", "resource", "task", "task_template", "user"
+    "app", "provider", "peer", "group", "pool", "project", "resource", "service", "task", "task_template", "user"
 ]
 
 
 class ChangeNotice(NamedTuple):
-    """The subject of a change: an application's name, or any other subject's ID. An empty name stands for any."""
+    """The subject of a change: an application's name, or any other subject's ID. An empty name stands for any.
+
+    The names of services are unique only within a project, so a notice about them has the project's name.
+    """
 
     kind: SubjectKind
     name: str

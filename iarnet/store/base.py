@@ -52,6 +52,7 @@ from iarnet.store.project_repository import ProjectRepository, RoleBindingReposi
 from iarnet.store.quota_repository import QuotaRepository
 from iarnet.store.resource_binding_repository import ResourceBindingRepository
 from iarnet.store.resource_repository import ManagedResourceRepository
+from iarnet.store.service_repository import ServiceRepository
 from iarnet.store.user_repository import AccessChanges, CredentialRepository, UserRepository
 
 Clock = Callable[[], datetime]
@@ -1084,6 +1085,10 @@ class Store(Protocol):
     @property
     def firewall(self) -> FirewallRepository:
         """Firewall rules and their states."""
+
+    @property
+    def services(self) -> ServiceRepository:
+        """External services, and the configurations and keys of services."""
 
     @property
     def domains(self) -> DomainRepository:

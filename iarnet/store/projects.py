@@ -49,6 +49,7 @@ _PROJECT_QUERIES: dict[ResourceKind, Select[Any]] = {
 _HOLDINGS: tuple[tuple[str, Column[str], str], ...] = (
     ("the resource", tables.managed_resources.c.name, "iarnet resources ls"),
     ("the task, claim or allocation", tables.tasks.c.id, "iarnet tasks ls"),
+    ("the service", tables.service_registrations.c.name, "iarnet services ls"),
 )
 
 

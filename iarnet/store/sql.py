@@ -35,6 +35,7 @@ from iarnet.store.revisions import SqlRevisionRepository
 from iarnet.store.role_bindings import SqlRoleBindingRepository
 from iarnet.store.scheduler import SqlSchedulerRepository
 from iarnet.store.secrets import SqlSecretRepository
+from iarnet.store.services import SqlServiceRepository
 from iarnet.store.task_files import SqlTaskFileRepository
 from iarnet.store.task_logs import SqlTaskLogRepository
 from iarnet.store.task_templates import SqlTaskTemplateRepository
@@ -85,6 +86,7 @@ class SqlStore:
         self.controls = SqlControlRepository(database, clock)
         self.traffic = SqlTrafficRepository(database)
         self.firewall = SqlFirewallRepository(database)
+        self.services = SqlServiceRepository(database)
         self.domains = SqlDomainRepository(database)
         self.input_claims = SqlInputClaimRepository(database)
         self.installation = SqlInstallationRepository(database)

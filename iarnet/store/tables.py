@@ -42,6 +42,7 @@ from iarnet.models.preemption import Preemption
 from iarnet.models.provider import ProviderRegistration, ProviderState
 from iarnet.models.quota import Quota
 from iarnet.models.resource_binding import ResourceBinding
+from iarnet.models.service_registry import ServiceConfig, ServiceRegistration
 from iarnet.models.sharing import PeerLease
 from iarnet.models.source import GitSource, SourceSnapshot
 from iarnet.models.task import Task, TaskLogLine
@@ -705,6 +706,35 @@ task_logs = Table(
     Column("end_offset", BigInteger, primary_key=True, autoincrement=False),
     Column("line", JsonDocument(TaskLogLine), nullable=False),
 )
+
+service_registrations = Table(
+    "service_registrations",
+    metadata,
+    Column("project", Text, primary_key=True),
+    Column("name", Text, primary_key=True),
+    Column("registration", JsonDocument(ServiceRegistration, cache_size=2000), nullable=False),
+)
+
+
+def _create_service_columns() -> list[Column[str]]:
+    """Return a service's key, and references to the application or the resource behind it, if any."""
+    return [
+        Column("project", Text, primary_key=True),
+        Column("name", Text, primary_key=True),
+        Column("app", Text, ForeignKey("apps.name", ondelete="CASCADE"), index=True),
+        Column("resource", Text, ForeignKey("managed_resources.name", ondelete="CASCADE"), index=True),
+    ]
+
+
+service_configs = Table(
+    "service_configs",
+    metadata,
+    *_create_service_columns(),
+    Column("version", Integer, primary_key=True, autoincrement=False),
+    Column("config", JsonDocument(ServiceConfig), nullable=False),
+)
+
+service_keys = Table("service_keys", metadata, *_create_service_columns(), Column("salt", Text, nullable=False))
 
 # A local user has no issuer and no subject.
 users = Table(

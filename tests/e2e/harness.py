@@ -162,7 +162,7 @@ class NodeProcess:
         """Stop the node and its servers, whatever state they are in."""
         if self.process and self.process.poll() is None:
             self.down()
-        for name in ("temporal/temporal.json", "gateway/process.json", "relay/process.json"):
+        for name in ("temporal/temporal.json", "gateway/process.json", "relay/process.json", "services/process.json"):
             record = self.data / name
             if record.exists():
                 server = json.loads(record.read_text())

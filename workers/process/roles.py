@@ -2,6 +2,7 @@
 
 from typing import Literal
 
+from iarnet.config.services import ServiceGatewaySettings
 from iarnet.config.settings import Settings, get_config_value, list_config_keys
 from iarnet.errors import InvalidConfig
 
@@ -25,7 +26,7 @@ def apply_process_role(settings: Settings, role: ProcessRole) -> Settings:
 
     Raises:
         InvalidConfig: The role is `api` or `worker`, but Temporal or the database is not shared, or a setting of
-            the network of nodes is set. A worker also refuses most of `resources`.
+            the network of nodes is set. A worker also refuses the service settings and most of `resources`.
     """
     if role == "node":
         return settings
@@ -34,6 +35,7 @@ def apply_process_role(settings: Settings, role: ProcessRole) -> Settings:
     _reject_network_settings(settings, role)
     if role == "worker":
         _reject_monitor_settings(settings)
+        _reject_service_settings(settings)
         return settings
     return settings.model_copy(
         update={
@@ -63,6 +65,16 @@ def _reject_monitor_settings(settings: Settings) -> None:
             "`resources` has no effect in `iarnet worker`, which monitors neither its host nor external resources.",
             where="resources",
             hint="Keep only `type_dir` and `plugins` in the section, or run a complete node with `iarnet up`.",
+        )
+
+
+def _reject_service_settings(settings: Settings) -> None:
+    if settings.services or settings.service_gateway != ServiceGatewaySettings():
+        key = "services" if settings.services else "service_gateway"
+        raise InvalidConfig(
+            f"`{key}` has no effect in `iarnet worker`, which has no API to list and call services.",
+            where=key,
+            hint="Move the section to the configuration of `iarnet api`.",
         )
 
 

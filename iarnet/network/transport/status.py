@@ -24,6 +24,7 @@ _HTTP_TO_GRPC_STATUS = {
     429: grpc.StatusCode.RESOURCE_EXHAUSTED,
     502: grpc.StatusCode.UNAVAILABLE,
     503: grpc.StatusCode.UNAVAILABLE,
+    504: grpc.StatusCode.DEADLINE_EXCEEDED,
 }
 # Error details are sent as trailing metadata, which clients limit to 8 KiB.
 _MAX_DETAIL_CHARS = 1000

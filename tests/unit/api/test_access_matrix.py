@@ -72,6 +72,9 @@ REQUESTS: dict[str, dict[str, Any]] = {
     "POST /api/deploy": {"id": "{app}"},
     "POST /api/v1/apps": {"url": "https://example.com/new.git"},
     "POST /api/v1/replay": {"workflow_id": "{workflow_id}"},
+    "POST /api/v1/services": {"name": "new", "endpoints": ["http://1.2.3.4"]},
+    "POST /api/v1/services/call": {"service": "{service}"},
+    "PUT /api/v1/services/{service}/config": {"values": {"size": 1}},
     "POST /api/v1/simulations": {"lose": ["memory"]},
     "POST /api/v1/tasks": {"tasks": [SPEC]},
     "POST /api/v1/tasks?process": {"tasks": [{"type": "process", "command": ["true"]}]},
@@ -88,6 +91,7 @@ PARAMETERS = {
     # These are looked up within a project. Both projects are asked for the names of the caller's own.
     "name": f"{OWN}-secret",
     "registry": f"{OWN}.example.com",
+    "service": f"{OWN}-service",
     "subject": f"{OWN}-team",
     "template": f"{OWN}-template",
 }

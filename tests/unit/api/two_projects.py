@@ -73,6 +73,7 @@ async def create_project(context: ApiContext, admin: httpx.AsyncClient, project:
     await _deploy_app(context, Names(project))
     await send("PUT", f"secrets/{project}-secret", {"value": "sesame"})
     await send("PUT", f"registries/{project}.example.com", {"username": project, "password": "x", "verify": False})
+    await send("POST", "services", {"name": f"{project}-service", "endpoints": ["http://192.0.2.7"], "ttl_s": 60})
     spec = {"name": f"{project}-work", "image": "busybox:stable", "command": ["true"]}
     await send("PUT", f"task-templates/{project}-template", {"spec": spec})
     await send("POST", "tasks", {"tasks": [spec]})

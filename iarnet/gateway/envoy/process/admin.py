@@ -48,7 +48,7 @@ class EnvoyAdminClient:
         Raises `GatewayUnavailable`.
         """
         by_instance: dict[str, EndpointLoad] = {}
-        for _, host in await self._host_statuses(re.escape(f"{app}/{component}/") if app else ""):
+        for _, host in await self.host_statuses(re.escape(f"{app}/{component}/") if app else ""):
             if instance := host.get("hostname"):
                 load = _parse_load(instance, host)
                 by_instance[instance] = _add_loads(by_instance[instance], load) if instance in by_instance else load
@@ -58,7 +58,7 @@ class EnvoyAdminClient:
         """Return the local targets that fail their health check, across all apps. Raises `GatewayUnavailable`."""
         return {
             HealthCheckTarget(cluster, host["address"]["socket_address"]["address"])
-            for cluster, host in await self._host_statuses()
+            for cluster, host in await self.host_statuses()
             if "socket_address" in host["address"] and _has_failed_health_check(host.get("health_status", {}))
         }
 
@@ -92,7 +92,7 @@ class EnvoyAdminClient:
         """Make Envoy reopen its log files after rotation. Raises `GatewayUnavailable`."""
         await self._request("POST", "/reopen_logs", {})
 
-    async def _host_statuses(self, prefix: str = "") -> list[tuple[str, dict[str, Any]]]:
+    async def host_statuses(self, prefix: str = "") -> list[tuple[str, dict[str, Any]]]:
         """Return (cluster name, host status) pairs for the clusters whose name starts with the regex `prefix`."""
         response = await self._request("GET", "/clusters", {"format": "json", "filter": f"^{prefix}"})
         try:
