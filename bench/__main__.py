@@ -32,6 +32,7 @@ from bench import (
     postgresql,
     rolling_update,
     route_updates,
+    service_calls,
     task_rate,
     throughput,
     tunnel_throughput,
@@ -48,6 +49,7 @@ Benchmark = Callable[[LoadGenerator, Path, Options], Awaitable[list[BenchmarkRes
 BENCHMARKS: dict[str, Benchmark] = {
     "throughput": throughput.run,
     "tunnel_throughput": tunnel_throughput.run,
+    "service_calls": service_calls.run,
     "route_updates": route_updates.run,
     "gateway_failures": gateway_failures.run,
     "idle_connections": idle_connections.run,

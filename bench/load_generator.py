@@ -54,11 +54,21 @@ class LoadGenerator:
     path: Path
 
     async def send_requests(
-        self, to: str, *, seconds: float, rate: float = 0, connections: int = 64, path: str = "/", log: str = ""
+        self,
+        to: str,
+        *,
+        seconds: float,
+        rate: float = 0,
+        connections: int = 64,
+        path: str = "/",
+        log: str = "",
+        header: str = "",
     ) -> LoadReport:
         """Send requests for `seconds`. With `rate` 0, each connection sends the next request as soon as it can."""
         async with (
-            self.start_load(to, seconds=seconds, rate=rate, connections=connections, path=path, log=log) as load,
+            self.start_load(
+                to, seconds=seconds, rate=rate, connections=connections, path=path, log=log, header=header
+            ) as load,
             asyncio.timeout(seconds + _REPORT_GRACE_S),
         ):
             return await load.wait_for_report()

@@ -51,6 +51,13 @@ func (c *client) close() {
 	}
 }
 
+// addHeader adds a line such as "Name: value" to the request, unless it is empty.
+func (c *client) addHeader(line string) {
+	if line != "" {
+		c.request = append(c.request[:len(c.request)-2], line+"\r\n\r\n"...)
+	}
+}
+
 // get sends one request and returns the response body. Any status other than 200 is an error.
 func (c *client) get() ([]byte, error) {
 	if err := c.connect(); err != nil {

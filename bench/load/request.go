@@ -39,6 +39,7 @@ type summary struct {
 
 type load struct {
 	to, path    string
+	header      string
 	rate        float64
 	connections int
 	duration    time.Duration
@@ -53,6 +54,7 @@ func sendRequests(arguments []string) error {
 	flags := flag.NewFlagSet("request", flag.ExitOnError)
 	flags.StringVar(&l.to, "to", "", "address:port")
 	flags.StringVar(&l.path, "path", "/", "request path")
+	flags.StringVar(&l.header, "header", "", "a further request header, as `Name: value`")
 	flags.Float64Var(&l.rate, "rate", 0, "requests per second; 0 means unlimited")
 	flags.IntVar(&l.connections, "connections", 64, "number of keep-alive connections that share the requests")
 	flags.DurationVar(&l.duration, "for", 10*time.Second, "duration of the run")
@@ -80,6 +82,7 @@ func (l *load) run() (time.Time, []exchange) {
 	clients := make([]*client, l.connections)
 	for i := range clients {
 		clients[i] = newClient(l.to, l.path, "")
+		clients[i].addHeader(l.header)
 		if err := clients[i].connect(); err != nil {
 			clients[i].close() // the first request reconnects and reports the error
 		}

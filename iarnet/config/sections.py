@@ -381,7 +381,7 @@ class GrpcSettings(Value):
 
     analysis_listen_addr: Annotated[str, AfterValidator(_validate_optional_address)] = Field(
         default="",
-        description="separate listen address of `CodeAnalysisService`, which a member of a network needs to offer it",
+        description="separate listen address of the gRPC API, which a member of a network needs to offer it",
     )
     tls: GrpcTlsSettings = GrpcTlsSettings()
 

@@ -60,6 +60,7 @@ class GatewayController:
         self._secrets_key = secrets_key
         self._gateway: ServiceGateway | None = None
         self._lock = asyncio.Lock()
+        self._is_closed = False
         self._called_at: dict[ServiceId, float] = {}
         self._upstreams: dict[ServiceId, Upstream] = {}
         self._refusals: dict[tuple[ServiceId, Origin], InvalidUrl] = {}
@@ -84,6 +85,8 @@ class GatewayController:
 
     async def aclose(self, *, keep_direct_calls: bool) -> None:
         """Stop the gateway, unless a service is exposed and `keep_direct_calls` is set."""
+        async with self._lock:
+            self._is_closed = True
         if self._gateway:
             if not (keep_direct_calls and any(each.key for each in self._upstreams.values())):
                 await self._gateway.stop()
@@ -92,6 +95,8 @@ class GatewayController:
     async def sync(self, *, wait_for_checks: bool = False) -> None:
         """Apply what is stored now, and read the health of the endpoints. Raises `IarnetError`."""
         async with self._lock:
+            if self._is_closed:  # the gRPC server stops later, and must not start an Envoy that nothing manages
+                raise PrerequisiteMissing("The node is stopping.", hint="Retry when it is back.")
             upstreams = await self._load_upstreams()
             if upstreams or self._gateway:
                 await (await self._load_gateway()).apply(upstreams)

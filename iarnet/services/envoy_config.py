@@ -24,6 +24,7 @@ CONNECT_TIMEOUT_S = 3.0
 _TYPE_PREFIX = "type.googleapis.com/envoy."
 _HEALTH_TIMEOUT_S = 3.0
 _UNHEALTHY_THRESHOLD = 2
+_UNLIMITED = 1_000_000
 _KEEPALIVE_S = 1
 """Shorter than the keep-alive timeout of application servers: a request on a closing connection is lost."""
 
@@ -89,7 +90,9 @@ def build_resources(
 def _cluster(upstream: Upstream, ca_file: str) -> Json:
     target, name = upstream.target, str(upstream.service)
     breaker = target.circuit_breaker
-    limits = ("max_connections", "max_pending_requests", "max_requests", "max_retries")
+    limits = dict.fromkeys(("max_pending_requests", "max_requests", "max_retries"), breaker.max_requests)
+    # At the limit of connections, Envoy would queue a request instead of refusing it.
+    limits["max_connections"] = _UNLIMITED
     # An idle timeout would cut off a health check that is waiting for its response.
     keepalive = "max_connection_duration" if target.health_path else "idle_timeout"
     options = _typed(
@@ -107,7 +110,7 @@ def _cluster(upstream: Upstream, ca_file: str) -> Json:
         lb_policy="LEAST_REQUEST",
         # Without panic mode, a service whose endpoints all fail gets no calls.
         common_lb_config={"healthy_panic_threshold": {"value": 0}, "update_merge_window": "0s"},
-        circuit_breakers={"thresholds": [dict.fromkeys(limits, breaker.max_requests)]},
+        circuit_breakers={"thresholds": [limits]},
         load_assignment={"cluster_name": name, "endpoints": [{"lb_endpoints": endpoints}]},
         transport_socket_matches=[_match_tls(host, ca_file) for host in tls_hosts],
         typed_extension_protocol_options={"envoy.extensions.upstreams.http.v3.HttpProtocolOptions": options},
