@@ -76,13 +76,17 @@ class AddressPolicy:
         """Look up the hosts whose addresses are outdated. Wait at most `within_s`, and only for new hosts."""
         now = time.monotonic()
         if self._inspected_at is None or now - self._inspected_at > RESOLVE_INTERVAL_S:
-            self._own_ports, self._own_addresses = await asyncio.to_thread(self._inspect_machine)
-            self._inspected_at = now
+            await self.inspect_machine()
             self._lookups = {host: x for host, x in self._lookups.items() if now - x.started_at < _FORGET_AFTER_S}
         hosts = {origin.host for origin in origins} | {host for host, _ in self._rules.own_servers}
         lookups = [self._start_lookup(host, now) for host in hosts]
         if pending := [each.task for each in lookups if each.is_first and each.task]:
             await asyncio.wait(pending, timeout=within_s)
+
+    async def inspect_machine(self) -> None:
+        """Read the machine's addresses and the node's ports now. `refresh` does so only at intervals."""
+        self._own_ports, self._own_addresses = await asyncio.to_thread(self._read_machine)
+        self._inspected_at = time.monotonic()
 
     def get_addresses(self, origin: Origin, reach: Reach) -> tuple[str, ...]:
         """Return the IP addresses to connect to, as of the last `refresh`.
@@ -131,7 +135,7 @@ class AddressPolicy:
     def _get_resolved(self, host: str) -> tuple[str, ...]:
         return self._lookups[host].addresses if host in self._lookups else ()
 
-    def _inspect_machine(self) -> tuple[Collection[int], frozenset[IpAddress]]:
+    def _read_machine(self) -> tuple[Collection[int], frozenset[IpAddress]]:
         found = (each for interface in psutil.net_if_addrs().values() for each in interface)
         addresses = (each.address for each in found if each.family in (socket.AF_INET, socket.AF_INET6))
         return self._rules.list_own_ports(), frozenset(map(_parse_address, addresses))

@@ -197,7 +197,11 @@ def _route(upstream: Upstream, prefix: str) -> Json:
             "host_selection_retry_max_attempts": 10,
         },
     }
-    return {"match": {"prefix": prefix}, "route": action, "request_headers_to_remove": [KEY_HEADER]}
+    return {
+        "match": {"prefix": prefix},
+        "route": action,
+        "request_headers_to_remove": [KEY_HEADER, "x-envoy-external-address"],
+    }
 
 
 def _direct_route(upstream: Upstream) -> Json:

@@ -104,6 +104,8 @@ class ServiceRegistry:
         if service.name in spec.dependencies:
             raise InvalidInput(f"{service.name} depends on itself.", where="dependencies", hint="Remove that entry.")
         origins = [*map(Origin.parse, spec.endpoints)]
+        if allows_private:  # the node may just have opened a port
+            await self._policy.inspect_machine()
         await self._policy.refresh(origins)
         for origin in origins:
             self._policy.get_addresses(origin, "machine" if allows_private else "public")
