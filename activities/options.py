@@ -87,6 +87,8 @@ REMOVE_OPTIONS = _options(120, _MAX_CRASHES)
 REMOVE_INSTANCE_OPTIONS = _options(120 + MAX_DRAIN_TIMEOUT_S + MAX_STOP_GRACE_PERIOD_S, _MAX_CRASHES)
 # One attempt only: unfinished operations are retried as individual activities.
 BATCH_OPTIONS = _options(3600, 1)
+# A volume may hold terabytes. A stalled transfer ends by itself.
+COPY_VOLUMES_OPTIONS = _options(7 * 86400, _MAX_CRASHES)
 RECONCILE_OPTIONS = _options(600, _MAX_CRASHES)
 ADOPT_OPTIONS = _options(600, _MAX_CRASHES)
 RESTART_OPTIONS = _options(1800, _MAX_CRASHES)

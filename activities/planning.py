@@ -286,7 +286,7 @@ class PlanningActivities:
                     (i for i in snapshot.actual if scope is None or i.component in scope), snapshot.unreachable
                 ),
             ),
-            warnings=await self._revisions.list_warnings(revision) if prepare.dry_run else (),
+            warnings=await self._revisions.list_warnings(revision) if prepare.dry_run and not prepare.pins else (),
             irreversible_effects=_irreversible_effects(prepare, operations, snapshot),
         )
 
@@ -333,7 +333,7 @@ class PlanningActivities:
         if prepare.compensation:
             request = request.model_copy(update={"force": False, "refusals": ()})
         try:
-            return (await self._create_placer(request, revision, snapshot)).place(scope)
+            return (await self._create_placer(request, revision, snapshot)).place(scope, prepare.pins)
         except (InsufficientCapacity, VolumeUnavailable, StopUnconfirmed) as error:
             raise _retryable_in_rollback(prepare, snapshot, error) from None
 

@@ -212,8 +212,17 @@ class WatchActivities:
 
     @activity.defn
     async def list_provider_apps(self, provider_id: str) -> list[str]:
-        """Return the sorted names of the applications that have instances on the provider."""
-        return sorted({i.app for i in await self._store.instances.list(provider_id=provider_id)})
+        """Return the sorted names of the applications that have instances on the provider.
+
+        A move that lost the provider in the middle may have left an application with only its volumes there.
+        """
+        store = self._store
+        names = {i.app for i in await store.instances.list(provider_id=provider_id)}
+        for name in {v.app for v in await store.volumes.list() if v.provider_id == provider_id} - names:
+            moves = await store.moves.list_moves(name, limit=1)
+            if moves and moves[0].status == "failed" and (await store.apps.get(name)).status != "running":
+                names.add(name)
+        return sorted(names)
 
     async def _add_event(self, app: str, component: str, instance: str, kind: str, message: str) -> None:
         await self._store.events.add(

@@ -1,22 +1,25 @@
 """A network of nodes for the benchmarks, each on its own host with its own Docker engine."""
 
 import os
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
 from bench.docker_engine import engine_url
+from tests.contract.docker_engine import IMAGE
 from tests.e2e.cluster import Cluster, ClusterNode, create_cluster, start_network
 from tests.e2e.harness import until
 
 
 @contextmanager
-def run_network(directory: Path, size: int) -> Iterator[tuple[Cluster, list[ClusterNode]]]:
+def run_network(
+    directory: Path, size: int, images: Collection[str] = (IMAGE,)
+) -> Iterator[tuple[Cluster, list[ClusterNode]]]:
     """Yield the nodes `node1`, `node2` and so on, once the first knows the providers of the others."""
     os.environ["DOCKER_HOST"] = engine_url()  # the hosts get their images from this engine
     settings = {"IARNET_SHARING__IMAGES": "*", "IARNET_DOCKER__PUBLISH_PORTS": "20000-20999"}
     with create_cluster(directory) as cluster:
-        nodes = [cluster.add_node_with_engine(None, **settings) for _ in range(size)]
+        nodes = [cluster.add_node_with_engine(None, images, **settings) for _ in range(size)]
         for number, node in enumerate(nodes, 1):
             node.name = f"node{number}"
         start_network(*nodes)

@@ -30,6 +30,7 @@ from activities.input_claims import InputClaimActivities
 from activities.instance_recovery import RecoveryActivities
 from activities.instances import InstanceActivities
 from activities.leases import LeaseActivities
+from activities.moves import MoveActivities
 from activities.node_selection import NodeSelectionActivities, multi_node_selector, standalone_node_selector
 from activities.planning import PlanningActivities
 from activities.prepare.host_ports import HostPortAllocator
@@ -80,6 +81,7 @@ from iarnet.sources.git import GitSourceStore
 from iarnet.store.factory import open_store
 from iarnet.store.sql import SqlStore
 from iarnet.volumes.lifecycle import VolumeHelpers
+from iarnet.volumes.moves import VolumeMover
 from workers import pools
 from workers.pools import ActivityGroups
 from workers.process import data_directory, node_mode, roles
@@ -169,6 +171,11 @@ class NodeAdapters:
     def volume_helpers(self) -> VolumeHelpers:
         """Access to the data of volumes."""
         return VolumeHelpers(self.store, self.providers, self.builder, self.owner)
+
+    @property
+    def volume_mover(self) -> VolumeMover:
+        """The steps of moves."""
+        return VolumeMover(self.store, self.providers, self.volume_helpers, utc_now)
 
 
 def main(loaded: LoadedSettings, environ: Mapping[str, str], role: ProcessRole = "node") -> None:
@@ -359,7 +366,7 @@ async def _start_workers(
     watches = await _recover(settings, role, adapters.store, watch_activities, client, recovery)
     await adapters.sharing.leases.recover()
     await stack.enter_async_context(run_in_background(tasks.run(), "tasks"))
-    janitor = run_volume_janitor(adapters.volume_helpers, client, settings.node_name)
+    janitor = run_volume_janitor(adapters.volume_helpers, adapters.volume_mover, client, settings.node_name)
     await stack.enter_async_context(run_in_background(janitor, "volume janitor"))
     reclaimer = create_reclaimer(adapters.store, watch_activities, client, settings.node_name, utc_now)
     await stack.enter_async_context(run_in_background(reclaimer.run(), "quotas"))
@@ -662,6 +669,7 @@ def _create_activities(
         clean_up_tasks=tasks.janitor.schedule_cleanup,
     )
     certificate_activities = CertificateActivities(store, secrets, gateway, adapters.issuers.by_kind, utc_now)
+    move_activities = MoveActivities(adapters.volume_mover)
     gossip_activities = GossipActivities(store.peers, client)
     return ActivityGroups(
         shared=[
@@ -671,6 +679,7 @@ def _create_activities(
             record_activities.finish_change,
             planning_activities.prepare_change,
             selection_activities.select_node,
+            *move_activities.shared,
             watch_activities.mark_degraded,
             watch_activities.mark_recovered,
             watch_activities.start_change,
@@ -703,6 +712,7 @@ def _create_activities(
             BatchActivities(instance_activities, secrets).execute_batch,
             recovery_activities.restart_instance,
             recovery_activities.verify_instances,
+            *move_activities.node_local,
             certificate_activities.issue_certificate,
             reconcile_activities.reconcile_provider,
             LeaseActivities(adapters.sharing.leases).check_lease,

@@ -10,6 +10,7 @@ from workflows.gpu_claim import GpuClaim
 from workflows.health_watch import HealthWatch
 from workflows.import_app import ImportApp
 from workflows.lease import Lease
+from workflows.move_components import MoveComponents
 from workflows.plan_change import PlanChange
 from workflows.provider_watch import ProviderWatch
 from workflows.reconcile import Reconcile
@@ -26,6 +27,7 @@ WORKFLOWS = (
     DeployApp,
     StopApp,
     DeleteApp,
+    MoveComponents,
     AdoptApp,
     HealthWatch,
     ProviderWatch,

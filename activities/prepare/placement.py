@@ -63,6 +63,7 @@ class RevisionPlacer:
         context: PlacementContext = PlacementContext(),
     ) -> None:
         self._context = context
+        self._pins: Mapping[str, str] = {}
         self._architectures = architectures
         self._request = request
         self._revision = revision
@@ -75,15 +76,17 @@ class RevisionPlacer:
             key=lambda i: (i.state != "running", i.epoch > snapshot.last_successful_epoch, -i.epoch),
         )
 
-    def place(self, scope: set[str] | None) -> PlacementResult:
+    def place(self, scope: set[str] | None, pins: Mapping[str, str] | None = None) -> PlacementResult:
         """Place the components in `scope`, except those that wait for an unreachable provider.
+
+        `pins` names the target of each component that a move takes there together with its data.
 
         Raises:
             InsufficientCapacity: There is no placement.
             VolumeUnavailable: The change needs a component whose data is on an unreachable provider.
             StopUnconfirmed: The change needs a singleton that may still run on an unreachable provider.
         """
-        snapshot, revision = self._snapshot, self._revision
+        snapshot, revision, self._pins = self._snapshot, self._revision, pins or {}
         names = {c.name for c in revision.components if scope is None or c.name in scope}
         found = find_waiting_components(revision, snapshot.actual, snapshot.volumes, self._usable, snapshot.previous)
         waiting = [each for each in found if each.component in names]
@@ -206,6 +209,8 @@ class RevisionPlacer:
             demand = demand.model_copy(
                 update={"constraints": demand.constraints.model_copy(update={"providers": ids})}
             )
+        if target := self._pins.get(component.name):
+            return demand.model_copy(update={"pinned": target, "pinned_because": "a move was requested"})
         locations = find_data_locations(component, snapshot.volumes, snapshot.actual, self._usable)
         return pin_demand_to_data(demand, {n: r for n, r in locations.items() if r.provider_id in self._usable})
 

@@ -28,6 +28,7 @@ from activities.options import WORKFLOW_TASK_TIMEOUT
 from iarnet.errors import ChangeInProgress, Conflict
 from iarnet.models.access import ACTOR_MEMO_KEY, Principal, Resource
 from iarnet.models.control import AdoptRequest
+from iarnet.models.move import MOVE_WORKFLOW, MoveRequest
 from iarnet.models.reconciliation import ReconcileRequest
 from iarnet.models.workflow_io import (
     AnalyzeRequest,
@@ -103,14 +104,19 @@ class WorkflowStarter:
 
     async def change(self, kind: str, request: ChangeRequest) -> RunAccepted:
         """Start a change of `kind` `DeployApp`, `StopApp` or `DeleteApp`. Raises `ChangeInProgress`."""
-        run_id, summary = f"change.{request.app}", f"{request.cause} {request.app}"
-        request = await self._with_permissions(request)
+        return await self._start_locked(kind, await self._with_permissions(request), request.app, request.cause)
+
+    async def move(self, request: MoveRequest) -> RunAccepted:
+        """Start a `MoveComponents` workflow. Raises `ChangeInProgress`."""
+        return await self._start_locked(MOVE_WORKFLOW, request, request.app, "migrate")
+
+    async def _start_locked(self, kind: str, request: Any, app: str, cause: str) -> RunAccepted:
         while True:
             try:
-                return await self._start(kind, request, run_id, request.app, request.cause, summary)
+                return await self._start(kind, request, f"change.{app}", app, cause, f"{cause} {app}")
             except WorkflowAlreadyStartedError as error:
-                if not await self._wait_until_closed(request.app, error):
-                    raise self._in_progress_error(request.app, error) from None
+                if not await self._wait_until_closed(app, error):
+                    raise self._in_progress_error(app, error) from None
 
     async def _with_permissions(self, request: ChangeRequest) -> ChangeRequest:
         """Add what planning must know about the caller. A stored request that is repeated does not keep its own."""

@@ -27,6 +27,7 @@ from iarnet.cli.commands import (
     leases,
     login,
     logs,
+    moves,
     network,
     node,
     peers,
@@ -62,6 +63,7 @@ HELP_SECTIONS = {
         *("export", "retry", "rollback", "cancel", "code"),
     ),
     "Manage applications": ("start", "stop", "restart", "scale", "exec", "delete", "env", "secrets", "volumes"),
+    "Move": ("move", "moves"),
     "Tasks": ("run", "tasks", "claims", "allocations"),
     "Inspect": ("apps", "status", "usage", "costs", "top", "logs", "events", "audit", "why", "simulate", "replay"),
     "Traffic": ("domains", "routes", "endpoints", "services", "firewall", "ca"),
@@ -206,6 +208,11 @@ COMMANDS: dict[str, Command] = {
             "patch": code.print_patch,
             "discard": code.discard_edits,
         },
+    ),
+    "move": moves.move_components,
+    "moves": Group(
+        "List, confirm and cancel moves.",
+        {"ls": moves.list_moves, "confirm": moves.confirm_move, "cancel": moves.cancel_move},
     ),
     "volumes": Group("List and delete volumes.", {"ls": volumes.list_volumes, "rm": volumes.delete_volume}),
     "leases": Group(

@@ -41,6 +41,7 @@ class PrepareChangeInput(Value):
         dry_run: Reserve nothing.
         compensation: The plan rolls back a change, and does not replace that change's stored plan.
         reverted_revision: Target revision of the change that is rolled back; 0 if it had none.
+        pins: The provider of each component that moves, wherever its data is.
     """
 
     deployment: Deployment
@@ -50,6 +51,7 @@ class PrepareChangeInput(Value):
     dry_run: bool = False
     compensation: bool = False
     reverted_revision: int = 0
+    pins: dict[str, str] = {}
 
 
 class OperationInput(Value):

@@ -4,6 +4,7 @@ from typing import Annotated, Literal
 
 from pydantic import Field, StringConstraints
 
+from iarnet.errors import NotFound
 from iarnet.models.access import UNKNOWN_ACTOR
 from iarnet.models.base import AppName, ComponentName, Timestamp, Value, WorkflowRequest
 from iarnet.models.deployment import Deployment, DeploymentFailure
@@ -22,7 +23,7 @@ class MoveRequest(WorkflowRequest):
 
     app: AppName
     components: tuple[ComponentName, ...] = Field(min_length=1, max_length=100)
-    to: str = Field(min_length=1, max_length=255, description="The ID of the target provider.")
+    to: str = Field(pattern=r"^[^\x00-\x1f\x7f]{1,255}$", description="The ID of the target provider.")
 
 
 class MovePlan(Value):
@@ -109,3 +110,8 @@ class FinishMoveInput(Value):
 def derive_move_id(run_id: str) -> str:
     """Return the ID of the move of a workflow run: the random end of the run's UUID."""
     return run_id[-12:]
+
+
+def build_unknown_move_error(id: str) -> NotFound:
+    """Return the error for a move that does not exist."""
+    return NotFound(f"Move {id} not found.", where=id, hint="List the moves with `iarnet moves ls`.")

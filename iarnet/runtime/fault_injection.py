@@ -85,6 +85,14 @@ FAULT_POINTS = MappingProxyType(
         "task.removed": "instance removed, lease not released",
         # Copying volumes.
         "helper.started": "volume helper running, but not used yet",
+        "move.opened": "move recorded, deployment not begun",
+        "move.claimed": "target claimed, its volumes not created",
+        "move.transferring": "part of a pass transferred",
+        "move.copied": "volumes copied while in use, components not stopped",
+        "move.synchronized": "rest copied, not verified",
+        "move.verified": "copy verified, not switched",
+        "move.switched": "data switched to the target, components not started",
+        "move.cleaned": "helpers removed, move not finished",
         # Issuing certificates.
         "key.stored": "private key stored, certificate not stored",
         "certificate.recorded": "certificate stored but not served by the gateway",

@@ -4,8 +4,8 @@ from collections.abc import Callable
 
 from sqlalchemy import Connection, select
 
-from iarnet.errors import Conflict, NotFound
-from iarnet.models.move import Move
+from iarnet.errors import Conflict
+from iarnet.models.move import Move, build_unknown_move_error
 from iarnet.models.project import ProjectFilter
 from iarnet.models.volume import VolumeRecord
 from iarnet.models.volume_helper import VolumeHelper
@@ -94,11 +94,6 @@ class SqlMoveRepository:
             _write(connection, move.model_copy(update=changes))
 
         await self._database.write_serializable(work)
-
-
-def build_unknown_move_error(id: str) -> NotFound:
-    """Return the error for a move that does not exist."""
-    return NotFound(f"Move {id} not found.", where=id, hint="List the moves with `iarnet moves ls`.")
 
 
 def _require_no_instances(connection: Connection, move: Move, provider_id: str) -> None:

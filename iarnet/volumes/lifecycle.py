@@ -125,11 +125,15 @@ class VolumeHelpers:
     async def remove_abandoned(self, node: str, is_open: IsRunOpen) -> None:
         """Remove the helpers of runs that have ended, on the reachable providers whose home is `node`."""
         if helpers := await self._store.volume_helpers.list_helpers():
-            states = await self._store.providers.list_states()
-            own = {state.info.id for state in states if state.status == "active" and state.info.home in (node, "")}
+            own = await self.list_own_providers(node)
             for helper in helpers:
                 if helper.provider_id in own and not await is_open(helper.workflow_id, helper.run_id):
                     await self._try_remove(helper)
+
+    async def list_own_providers(self, node: str) -> set[str]:
+        """Return the IDs of the reachable providers whose home is `node`."""
+        states = await self._store.providers.list_states()
+        return {state.info.id for state in states if state.status == "active" and state.info.home in (node, "")}
 
     async def _try_remove(self, helper: VolumeHelper) -> None:
         try:

@@ -8,7 +8,7 @@ from collections.abc import AsyncGenerator, AsyncIterable, Callable, Sequence
 from contextlib import aclosing
 from dataclasses import dataclass
 
-from iarnet.errors import Conflict, ProviderError
+from iarnet.errors import Conflict
 from iarnet.models.volume_helper import CopyResult, VolumeChecksum, VolumeHelper, VolumeSpace
 from iarnet.providers.base import Exec
 from iarnet.volumes.agent_calls import AgentCall
@@ -97,7 +97,7 @@ async def copy_verified(source: MountedVolumes, target: MountedVolumes) -> Volum
     """Copy volumes that are not in use, and read the copy back. Both may be views of one helper.
 
     Raises:
-        ProviderError: The checksums differ. The error is retryable.
+        Conflict: The checksums differ.
     """
     await index_target(source, target)
     sent = await send_changes(source, target)
@@ -106,9 +106,9 @@ async def copy_verified(source: MountedVolumes, target: MountedVolumes) -> Volum
 
 
 def require_equal_checksums(original: VolumeChecksum, copy: VolumeChecksum, provider_id: str) -> None:
-    """Raise `ProviderError` unless the copy on a provider equals the original."""
+    """Raise `Conflict` unless the copy on a provider equals the original."""
     if original != copy:
-        raise ProviderError(
+        raise Conflict(
             f"The copy on {provider_id} differs from the original: its checksum is {copy.sha256[:12]} for "
             f"{copy.files} files, instead of {original.sha256[:12]} for {original.files}.",
             where=provider_id,

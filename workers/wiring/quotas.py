@@ -8,6 +8,7 @@ from temporalio.common import WorkflowIDConflictPolicy
 from activities.options import SHARED_TASK_QUEUE, WORKFLOW_TASK_TIMEOUT
 from activities.watches import WatchActivities
 from iarnet.models.access import ACTOR_MEMO_KEY, SYSTEM_ACTOR
+from iarnet.models.move import MOVE_WORKFLOW
 from iarnet.models.workflow_io import ChangeRequest
 from iarnet.quotas.reclaimer import QuotaReclaimer
 from iarnet.store.base import Clock, Store
@@ -25,7 +26,7 @@ async def _stop_app(watches: WatchActivities, client: Client, app: str) -> bool:
     request, workflow_id = ChangeRequest(app=app, cause="stop", fetch=False), f"change.{app}"
     if await watches.start_change(request):
         return True
-    if (await client.get_workflow_handle(workflow_id).describe()).workflow_type != "DeployApp":
+    if (await client.get_workflow_handle(workflow_id).describe()).workflow_type not in ("DeployApp", MOVE_WORKFLOW):
         return False
     # Waiting or cancelling would let a user keep the lock, with one long deployment or a series of them.
     await client.start_workflow(

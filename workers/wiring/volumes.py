@@ -10,6 +10,7 @@ from temporalio.service import RPCError, RPCStatusCode
 
 from iarnet.errors import IarnetError
 from iarnet.volumes.lifecycle import VolumeHelpers
+from iarnet.volumes.moves import VolumeMover
 
 _INTERVAL_S = 10.0
 _RPC_TIMEOUT = timedelta(seconds=10)
@@ -17,13 +18,14 @@ _RPC_TIMEOUT = timedelta(seconds=10)
 log = structlog.get_logger()
 
 
-async def run_volume_janitor(helpers: VolumeHelpers, client: Client, node: str) -> None:
-    """Remove abandoned volume helpers from the providers of `node`, until cancelled."""
+async def run_volume_janitor(helpers: VolumeHelpers, mover: VolumeMover, client: Client, node: str) -> None:
+    """Remove abandoned helpers and unused copies from the providers of `node`, until cancelled."""
     is_open = partial(_is_run_open, client)
     while True:
         await asyncio.sleep(_INTERVAL_S)
         try:
             await helpers.remove_abandoned(node, is_open)
+            await mover.end_abandoned(node, is_open)
         except (IarnetError, RPCError) as error:
             log.warning("volume cleanup failed", problem=error.message)
 

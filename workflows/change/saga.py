@@ -157,7 +157,7 @@ class ChangeSaga:
         self._enter_step(_EXECUTION_STEPS[self._kind])
         await self._acquire_hold()
         self._executor = PlanExecutor(
-            self._plan,
+            await self._prepare_execution(deployment, self._plan),
             deployment.id,
             deployment.epoch,
             self.tracker.record_phase,
@@ -179,6 +179,10 @@ class ChangeSaga:
         raise_if_cancelled()  # cancellation may arrive together with the last operation's result
         await self._verify_instances(deployment, self._plan)
         return None
+
+    async def _prepare_execution(self, deployment: Deployment, plan: Plan) -> Plan:
+        """Return the operations that remain to be executed. A move executes some before it copies its volumes."""
+        return plan
 
     def _list_refusals(self, failure: DeploymentFailure) -> list[OwnerRefusal]:
         """Return the peer's refusal that caused the failure. One that is known does not count, so replanning ends."""
