@@ -60,7 +60,8 @@ async def list_moves(
     """Return the newest moves of all applications, or of one."""
     if app:
         await access.authorize("app", app)
-    return MoveList(moves=await context.store.moves.list_moves(app or None, projects=projects, limit=limit))
+    found = await context.store.moves.list_moves(app or None, projects=None if app else projects, limit=limit)
+    return MoveList(moves=found)
 
 
 @router.post(

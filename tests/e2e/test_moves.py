@@ -52,8 +52,7 @@ _MANIFEST = {
         "writer": {
             "kind": "worker",
             "image": POSTGRES,
-            "entrypoint": ["sh", "-c"],
-            "command": [_WRITER],
+            "command": ["sh", "-c", _WRITER],
             "env": {"PGHOST": "db", "PGUSER": "postgres", "PGCONNECT_TIMEOUT": "3"},
             "health": "none",
             "needs": ["db"],

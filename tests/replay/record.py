@@ -28,11 +28,13 @@ from iarnet.planning.operation_batches import MIN_BATCH_SIZE
 from iarnet.store.factory import open_store
 from tests.contract.docker_engine import engine_url
 from tests.control_records import build_claim, build_state
+from tests.e2e.busybox import application, worker
 from tests.e2e.gossip_state import wait_for_cursor
 from tests.e2e.harness import NodeProcess, run_node, until
 from tests.e2e.repository import Repository, repository
 from tests.e2e.tasks import describe_script
 from tests.e2e.temporal_client import connect_client
+from tests.e2e.test_peer_commands import find_free_address
 from tests.peers import build_peer
 from tests.replay.histories import decrypt_history, save_history
 from workers.recovery.missing_workflows import is_workflow_running
@@ -168,6 +170,7 @@ async def record(recorder: Recorder) -> None:
     await record_claims(recorder)
     await record_batches(recorder)
     await record_group(recorder)
+    await record_moves(recorder)
     await record_adoption(recorder)
 
 
@@ -258,6 +261,25 @@ async def record_group(recorder: Recorder) -> None:
     await handle.result()
     await recorder.save_run("SwarmGroup-good", handle.id)
     await recorder.run("SwarmGroup-failed", "SwarmGroup", "group.other", {"group_id": id, "node": running.name})
+
+
+async def record_moves(recorder: Recorder) -> None:
+    """Move a component with a volume to a second node on the same engine, and fail to move it back."""
+    running, app = recorder.running, {"app": "nursery", "components": ["store"]}
+    source = application(running.directory.parent / "nursery", worker("store", volumes="{data: /data}"))
+    await asyncio.to_thread(running.ok, "deploy", source.url, "--name", "nursery")
+    await create_network(running)
+    token = (await asyncio.to_thread(running.ok, "--json", "network", "token")).json["token"]
+    joining = {"IARNET_NETWORK__JOIN_TOKEN": token, "IARNET_PEER_LISTEN_ADDR": find_free_address()}
+    with run_node(
+        running.directory.parent / "lender", running.docker_url, IARNET_SHARING__IMAGES="*", **joining
+    ) as peer:
+        recorder.replacements[peer.name] = "lender"
+        await asyncio.to_thread(until, lambda: peer.name in running.ok("providers").out, "the peer is known")
+        await recorder.run("MoveComponents-good", "MoveComponents", "change.nursery", app | {"to": peer.name})
+        back = app | {"to": "local-docker"}
+        await recorder.run("MoveComponents-failed", "MoveComponents", "change.nursery", back)
+        await asyncio.to_thread(running.ok, "delete", "nursery", "--yes", "--delete-data")
 
 
 async def record_adoption(recorder: Recorder) -> None:

@@ -56,6 +56,7 @@ n u  v d o a  v d o a  v d o a  operation [permissions]
 
 SPEC = {"image": "busybox:stable", "command": ["true"]}
 ROUTE = {"app": "{app}", "component": "web", "path": "/new", "to": [{"component": "web"}]}
+MOVE = {"app": "{app}", "components": ["web"], "to": "memory"}
 DOMAIN = {"app": "{app}", "component": "web", "certificate": "none"}
 _GATEWAY_REQUESTS: dict[str, dict[str, Any]] = {
     "POST /communication/domains": DOMAIN | {"host": "new.localhost"},
@@ -68,6 +69,9 @@ REQUESTS: dict[str, dict[str, Any]] = {
     **{operation.replace(" ", " /api/v1"): body for operation, body in _GATEWAY_REQUESTS.items()},
     "DELETE /api/v1/apps/{app}?keep_data": {"keep_data": "false"},
     "GET /api/v1/apps/{app}/revisions/{number}/changes": {"since": "2"},
+    "GET /api/v1/moves?app": {"app": "{app}"},
+    "POST /api/v1/moves": MOVE,
+    "POST /api/v1/moves/plan": MOVE,
     "GET /api/v1/volumes?app": {"app": "{app}"},
     "POST /api/deploy": {"id": "{app}"},
     "POST /api/v1/apps": {"url": "https://example.com/new.git"},
@@ -85,6 +89,7 @@ REQUESTS: dict[str, dict[str, Any]] = {
 
 PARAMETERS = {
     "component": "web",
+    "move_id": "0" * 12,
     "number": "1",
     "subject_kind": "group",
     "volume": "data",
