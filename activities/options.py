@@ -91,6 +91,7 @@ BATCH_OPTIONS = _options(3600, 1)
 COPY_VOLUMES_OPTIONS = _options(7 * 86400, _MAX_CRASHES)
 RECONCILE_OPTIONS = _options(600, _MAX_CRASHES)
 ADOPT_OPTIONS = _options(600, _MAX_CRASHES)
+PLUGIN_OPTIONS = _options(1800, _MAX_CRASHES)
 RESTART_OPTIONS = _options(1800, _MAX_CRASHES)
 # A certificate authority may take minutes to validate.
 ISSUE_CERTIFICATE_OPTIONS = _options(600, _MAX_CRASHES)

@@ -5,6 +5,7 @@ from typing import Any
 
 import grpc
 from google.protobuf.message_factory import GetMessageClass
+
 from iarnet.rpc.services_pb2 import DESCRIPTOR
 
 _METHODS = {method.name: method for service in DESCRIPTOR.services_by_name.values() for method in service.methods}

@@ -36,6 +36,7 @@ from activities.planning import PlanningActivities
 from activities.prepare.host_ports import HostPortAllocator
 from activities.prepare.revisions import RevisionResolver
 from activities.reconcile import ReconcileActivities
+from activities.resources import ResourceActivities
 from activities.sources import SourceActivities
 from activities.watches import WatchActivities
 from api.access import create_authenticator
@@ -54,6 +55,7 @@ from iarnet.gateway.mesh import GatewayMesh
 from iarnet.gateway.refresh_loop import run_gateway_refresh_loop
 from iarnet.identity.verifier import CredentialVerifier
 from iarnet.managed.catalog import ResourceCatalog, load_catalog
+from iarnet.managed.monitor import ResourceMonitor
 from iarnet.metering.record_exchange import RecordExchange
 from iarnet.models.resources import ProviderLimits, Resources
 from iarnet.monitoring.host_monitor import HostMonitor
@@ -232,6 +234,10 @@ async def run_node(
             network = await _start_grpc_services(stack, settings, role, adapters, token, api)
             if network:
                 await stack.enter_async_context(run_in_background(tasks.groups.run(), "groups"))
+            resources = ResourceMonitor(adapters.store, adapters.secrets, adapters.resource_catalog, utc_now)
+            await resources.apply_configuration(settings.node_name, settings.resources.urls)
+            checks = resources.run(settings.resources.check_interval_s)
+            await stack.enter_async_context(run_in_background(checks, "resource monitor"))
             await supervisor.wait_for_host_providers()
             services = _create_api_context(settings, adapters, supervisor, tasks, connected, token, network)
             registry = await stack.enter_async_context(open_service_registry(settings, adapters.store, utc_now))
@@ -671,6 +677,7 @@ def _create_activities(
     certificate_activities = CertificateActivities(store, secrets, gateway, adapters.issuers.by_kind, utc_now)
     move_activities = MoveActivities(adapters.volume_mover)
     gossip_activities = GossipActivities(store.peers, client)
+    resource_activities = ResourceActivities(store, secrets, adapters.resource_catalog, utc_now)
     return ActivityGroups(
         shared=[
             InputClaimActivities(store.input_claims).claim_input,
@@ -680,6 +687,13 @@ def _create_activities(
             planning_activities.prepare_change,
             selection_activities.select_node,
             *move_activities.shared,
+            resource_activities.plan_resource,
+            resource_activities.save_resource_settings,
+            resource_activities.deploy_plugin_resource,
+            resource_activities.begin_resource_deletion,
+            resource_activities.delete_plugin_resource,
+            resource_activities.abort_resource_deletion,
+            resource_activities.finish_resource_deletion,
             watch_activities.mark_degraded,
             watch_activities.mark_recovered,
             watch_activities.start_change,

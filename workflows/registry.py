@@ -4,7 +4,9 @@ from workflows.adopt_app import AdoptApp
 from workflows.analyze_app import AnalyzeApp
 from workflows.certificate_watch import CertificateWatch
 from workflows.delete_app import DeleteApp
+from workflows.delete_resource import DeleteResource
 from workflows.deploy_app import DeployApp
+from workflows.deploy_resource import DeployResource
 from workflows.gossip import Gossip
 from workflows.gpu_claim import GpuClaim
 from workflows.health_watch import HealthWatch
@@ -28,6 +30,8 @@ WORKFLOWS = (
     StopApp,
     DeleteApp,
     MoveComponents,
+    DeployResource,
+    DeleteResource,
     AdoptApp,
     HealthWatch,
     ProviderWatch,

@@ -12,6 +12,7 @@ from api.runs.starter import RunAccepted
 from api.schemas.analysis import AnalysisDocument
 from api.schemas.requests import ImportBody, VariablesBody, build_git_source
 from api.secret_scope import SecretScopeDep
+from api.validation.resource_apps import ORDINARY_APP
 from api.variables import convert_variables
 from api.views.apps import find_latest_analysis
 from api.views.configuration_masks import mask_analysis
@@ -31,7 +32,7 @@ router = APIRouter(prefix="/api/v1/apps/{app}", tags=["analysis"])
     summary="Import the latest commit",
     status_code=202,
     responses=error_responses(NotFound, PrerequisiteMissing),
-    dependencies=[require("app.deploy", "app")],
+    dependencies=[require("app.deploy", "app"), ORDINARY_APP],
 )
 async def import_app(
     app: AppName,

@@ -12,6 +12,7 @@ from api.runs.starter import RUN_EXAMPLE, RunAccepted, WorkflowStarter
 from api.schemas.requests import MAX_ID, AppPatch, CreateAppBody, PlainText, derive_name
 from api.secret_scope import SecretScopeDep
 from api.validation.git_sources import resolve_git_source
+from api.validation.resource_apps import require_ordinary_app
 from api.views.app_list import AppList, AppOrder, load_app_list
 from api.views.apps import AppView, ComponentView, load_app_view
 from api.views.traffic_stats import add_traffic_stats, fetch_component_traffic, load_app_view_with_traffic
@@ -65,7 +66,10 @@ async def list_apps(
     offset: Annotated[int, Query(ge=0, le=MAX_ID)] = 0,
     limit: Annotated[int, Query(ge=1, le=MAX_ID)] = MAX_ID,
 ) -> AppList:
-    """Return the matching applications with their recent traffic, and the number in each status."""
+    """Return the matching applications with their recent traffic, and the number in each status.
+
+    The applications that run resources are left out.
+    """
     traffic = await fetch_component_traffic(context.gateway)
     page = await load_app_list(
         context.store, projects, search=search, statuses=status, order=order, offset=offset, limit=limit
@@ -215,7 +219,8 @@ async def create_and_import_app(
 
 
 async def start_app_deletion(store: Store, starter: WorkflowStarter, name: str, keep_data: bool) -> RunAccepted:
-    """Start the `DeleteApp` workflow. Raises `NotFound` or `ChangeInProgress`."""
+    """Start the `DeleteApp` workflow. Raises `NotFound`, `ChangeInProgress`, or `Conflict` for a resource."""
+    await require_ordinary_app(store, name)
     app = await store.apps.get(name)
     return await starter.change(
         "DeleteApp", ChangeRequest(app=app.name, cause="delete", fetch=False, keep_data=keep_data)

@@ -20,6 +20,7 @@ from api.schemas.requests import (
 )
 from api.secret_scope import SecretScope, SecretScopeDep
 from api.validation.reference_checks import check_component_exists, not_running_error
+from api.validation.resource_apps import ORDINARY_APP
 from api.variables import VariableOverrides, convert_variables
 from api.views.apps import load_current_revision
 from iarnet.analysis.overrides import validate_override_values
@@ -99,7 +100,7 @@ async def plan_app(
     summary="Deploy",
     status_code=202,
     responses=_CHANGE_ERRORS,
-    dependencies=[require("app.deploy", "app")],
+    dependencies=[require("app.deploy", "app"), ORDINARY_APP],
 )
 async def deploy_app(
     app: AppName,
@@ -154,7 +155,7 @@ async def start_app(app: AppName, context: ContextDep, starter: StarterDep, resp
     summary="Retry the last deployment",
     status_code=202,
     responses=error_responses(NotFound, ChangeInProgress, Conflict, PrerequisiteMissing),
-    dependencies=[require("app.deploy", "app")],
+    dependencies=[require("app.deploy", "app"), ORDINARY_APP],
 )
 async def retry_app(
     app: AppName,
@@ -195,7 +196,7 @@ async def retry_app(
     summary="Roll back to an earlier revision",
     status_code=202,
     responses=error_responses(NotFound, ChangeInProgress, Conflict, PrerequisiteMissing),
-    dependencies=[require("app.deploy", "app")],
+    dependencies=[require("app.deploy", "app"), ORDINARY_APP],
 )
 async def roll_back_app(
     app: AppName, context: ContextDep, starter: StarterDep, response: Response, body: RollbackBody = RollbackBody()
@@ -216,7 +217,7 @@ async def roll_back_app(
     summary="Scale components",
     status_code=202,
     responses=error_responses(NotFound, ChangeInProgress, Conflict, PrerequisiteMissing),
-    dependencies=[require("app.operate", "app")],
+    dependencies=[require("app.operate", "app"), ORDINARY_APP],
 )
 async def scale_app(
     app: AppName, context: ContextDep, starter: StarterDep, response: Response, body: ScaleBody

@@ -10,6 +10,7 @@ from api.context import ApiContext
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import PrincipalDep, require
+from api.validation.resource_apps import ORDINARY_APP
 from iarnet.errors import (
     AccessDenied,
     Conflict,
@@ -148,7 +149,7 @@ async def get_edits(app: AppName, context: ContextDep) -> EditBranch:
     summary="Save files",
     status_code=201,
     responses=error_responses(*_ERRORS, Conflict),
-    dependencies=_WRITE,
+    dependencies=[*_WRITE, ORDINARY_APP],
 )
 async def save_edits(app: AppName, context: ContextDep, principal: PrincipalDep, body: SaveEditsBody) -> EditCommit:
     """Commit files to the branch that the node holds. Nothing is deployed, and nothing is pushed upstream."""

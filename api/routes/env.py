@@ -12,6 +12,7 @@ from api.permissions import require
 from api.runs.starter import RunAccepted
 from api.schemas.requests import EnvPatch, VariablesBody
 from api.validation.reference_checks import check_components_exist
+from api.validation.resource_apps import ORDINARY_APP
 from api.variables import convert_variables
 from api.views.apps import find_latest_analysis
 from iarnet.errors import (
@@ -102,7 +103,7 @@ async def list_variables(app: AppName, context: ContextDep) -> VariableList:
         *(NotFound, ChangeInProgress, PrerequisiteMissing, InvalidComponent, NothingToRun, MissingVariable),
         *(InsufficientCapacity, VolumeUnavailable, StopUnconfirmed),
     ),
-    dependencies=[require("app.configure", "app"), require("app.deploy", "app")],
+    dependencies=[require("app.configure", "app"), require("app.deploy", "app"), ORDINARY_APP],
 )
 async def patch_variables(
     app: AppName, patch: EnvPatch, context: ContextDep, starter: StarterDep, runs: RunsDep, response: Response

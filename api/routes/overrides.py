@@ -7,6 +7,7 @@ from api.errors import error_responses
 from api.permissions import authorize_resource, require
 from api.schemas.requests import OverridesPatch
 from api.secret_scope import SecretScopeDep
+from api.validation.resource_apps import ORDINARY_APP
 from iarnet.analysis.overrides import parse_capabilities, validate_override_values
 from iarnet.errors import NotFound
 from iarnet.models.access import Resource
@@ -25,7 +26,10 @@ async def get_overrides(app: AppName, context: ContextDep) -> AppOverrides:
 
 
 @router.patch(
-    "", operation_id="patchSettings", summary="Update overrides", dependencies=[require("app.configure", "app")]
+    "",
+    operation_id="patchSettings",
+    summary="Update overrides",
+    dependencies=[require("app.configure", "app"), ORDINARY_APP],
 )
 async def patch_overrides(
     app: AppName, patch: OverridesPatch, context: ContextDep, scope: SecretScopeDep, request: Request

@@ -17,6 +17,7 @@ from api.revocation import RevocationWatch
 from api.rpc.audit import RpcAuditor, RpcCall
 from api.rpc.peer import UNARY_METHODS
 from api.rpc.project_calls import ADMISSION, Admission, ContextSource, add_project_service
+from api.rpc.resources import RESOURCE_PERMISSIONS, RESOURCE_SERVICE, ResourceServicer
 from api.rpc.services import (
     DISCOVERY_SERVICE,
     GATEWAY_SERVICE,
@@ -49,12 +50,14 @@ REQUIRED_PERMISSIONS: dict[str, tuple[Action, Resource]] = {
     f"/{health.SERVICE_NAME}/Watch": ("node.read", _NODE),
     f"/{reflection.SERVICE_NAME}/ServerReflectionInfo": ("docs.read", _NODE),
     **SERVICE_PERMISSIONS,
+    **RESOURCE_PERMISSIONS,
 }
 """The action and resource that each method requires. A method that is neither listed nor public is denied.
 
 For any resource but the node, the action is needed in some project, and the method checks the one that it acts in.
 """
 _PROJECT_SERVICES: tuple[tuple[ServiceDescriptor, object], ...] = (
+    (RESOURCE_SERVICE, ResourceServicer()),
     (DISCOVERY_SERVICE, DiscoveryServicer()),
     (GATEWAY_SERVICE, GatewayServicer()),
 )

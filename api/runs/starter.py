@@ -104,13 +104,14 @@ class WorkflowStarter:
 
     async def change(self, kind: str, request: ChangeRequest) -> RunAccepted:
         """Start a change of `kind` `DeployApp`, `StopApp` or `DeleteApp`. Raises `ChangeInProgress`."""
-        return await self._start_locked(kind, await self._with_permissions(request), request.app, request.cause)
+        return await self.start_locked(kind, await self._with_permissions(request), request.app, request.cause)
 
     async def move(self, request: MoveRequest) -> RunAccepted:
         """Start a `MoveComponents` workflow. Raises `ChangeInProgress`."""
-        return await self._start_locked(MOVE_WORKFLOW, request, request.app, "migrate")
+        return await self.start_locked(MOVE_WORKFLOW, request, request.app, "migrate")
 
-    async def _start_locked(self, kind: str, request: Any, app: str, cause: str) -> RunAccepted:
+    async def start_locked(self, kind: str, request: Any, app: str, cause: str) -> RunAccepted:
+        """Start a workflow that holds an application's lock. Raises `ChangeInProgress`."""
         while True:
             try:
                 return await self._start(kind, request, f"change.{app}", app, cause, f"{cause} {app}")

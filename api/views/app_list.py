@@ -38,7 +38,10 @@ async def load_app_list(
     limit: int,
 ) -> AppList:
     """Load a page of applications. The number of queries does not depend on the number of applications."""
-    apps = [app for app in await store.apps.list(projects) if _matches_search(app, search)]
+    resources = {resource.name for resource in await store.resources.list_resources(projects)}
+    apps = [
+        app for app in await store.apps.list(projects) if app.name not in resources and _matches_search(app, search)
+    ]
     # After a failed deployment, the reported status depends on the instances.
     views = {view.name: view for view in await load_app_views(store, [app for app in apps if app.status == "failed"])}
     status = {app.name: views.get(app.name, app).status for app in apps}

@@ -20,6 +20,7 @@ _STATUS_STYLES = {
     "yellow": (
         "not released",
         "degraded",
+        "unhealthy",
         "cancelled",
         "rolled-back",
         "removing",

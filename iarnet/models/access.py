@@ -42,6 +42,7 @@ Action = Literal[
     "network.invite",
     "network.manage",
     "network.read",
+    "node.attach_resources",
     "node.impersonate",
     "node.manage_secrets",
     "node.read",
@@ -100,6 +101,8 @@ Action = Literal[
 administrators.
 
 `network.invite` creates join tokens, and an admin token hands out the key of the network's CA.
+
+`node.attach_resources` registers resources on the node's machine or in a private network, and runs plugins.
 
 `node.impersonate` registers a provider that acts as the node itself, with the service account of its pod.
 
@@ -171,6 +174,7 @@ ACTION_RULES: dict[Action, ActionRule] = {
     "network.invite": ActionRule("node", "administrator"),
     "network.manage": ActionRule("node", "administrator"),
     "network.read": ActionRule("node", "viewer"),
+    "node.attach_resources": ActionRule("node", "administrator"),
     "node.impersonate": ActionRule("node", "administrator"),
     "node.manage_secrets": ActionRule("node", "administrator"),
     "node.read_files": ActionRule("node", "administrator"),

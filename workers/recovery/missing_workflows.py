@@ -14,9 +14,12 @@ from activities.certificates import ensure_certificate_watch
 from activities.options import SHARED_TASK_QUEUE, WORKFLOW_TASK_TIMEOUT
 from activities.watches import WatchActivities
 from api.runs.starter import import_workflow_id
+from iarnet.models.access import ACTOR_MEMO_KEY
 from iarnet.models.app import App
+from iarnet.models.managed_resource import ManagedResource
 from iarnet.models.peer_feed import GossipState
 from iarnet.models.provider import ProviderInfo
+from iarnet.models.resource_changes import DeployResourceRequest
 from iarnet.models.watch_state import ProviderWatchState
 from iarnet.models.workflow_io import ChangeRequest, ImportRequest
 from iarnet.store.base import Store
@@ -100,8 +103,8 @@ async def start_missing_workflows(
     """Start the workflows that should be running but are not.
 
     These are the health watches of running apps, certificate watches, a `recover` change for an app whose change was
-    lost, and the import of an app whose creator crashed. `running` holds the IDs of open workflows, so that an app
-    that has its watch costs no request.
+    lost, and the import of an app or the deployment of a resource whose creator crashed. `running` holds the IDs of
+    open workflows, so that an app that has its watch costs no request.
     """
     semaphore = asyncio.Semaphore(_CONCURRENCY)
 
@@ -110,6 +113,8 @@ async def start_missing_workflows(
             await _check_app(app, client, store, watch_activities, running)
 
     await asyncio.gather(*map(check_app, await store.apps.list()))
+    for resource in await store.resources.list_resources():
+        await _check_resource(resource, client, store)
     domains = await store.domains.list()
     for domain in domains:
         if domain.certificate != "none":
@@ -138,6 +143,23 @@ async def _check_app(
     if app.status in _CHANGING_STATUSES and not await is_workflow_running(client, f"change.{app.name}"):
         log.warning("change workflow missing; starting recovery", app=app.name, status=app.status)
         await watch_activities.start_change(ChangeRequest(app=app.name, cause="recover", fetch=False))
+
+
+async def _check_resource(resource: ManagedResource, client: Client, store: Store) -> None:
+    """Deploy a resource unless that has been attempted; a user must repeat a failed attempt."""
+    if resource.kind not in ("template", "plugin") or resource.url or resource.health or resource.is_deleting:
+        return
+    if any(each.started_at >= resource.created_at for each in await store.deployments.list(resource.name, limit=1)):
+        return
+    with suppress(WorkflowAlreadyStartedError):
+        await client.start_workflow(
+            "DeployResource",
+            DeployResourceRequest(resource=resource.name),
+            id=f"change.{resource.name}",
+            task_queue=SHARED_TASK_QUEUE,
+            memo={ACTOR_MEMO_KEY: resource.actor},
+            static_summary=f"deploy {resource.name}",
+        )
 
 
 async def _start_import(client: Client, app: App) -> None:

@@ -48,6 +48,7 @@ from workflows.unknown_workflow import UnknownWorkflow
 SINGLE_RUN_WORKFLOWS = frozenset(
     {"ImportApp", "AnalyzeApp", "PlanChange", "SelectProviders", "DeployApp", "StopApp", "DeleteApp", "Reconcile"}
     | {"AdoptApp", "MoveComponents"}
+    | {"DeployResource", "DeleteResource"}
 )
 """The workflows that carry out one request. Only their first run can execute activities, so a reset has no effect."""
 

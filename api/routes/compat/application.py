@@ -17,6 +17,7 @@ from api.schemas.requests import derive_name
 from api.secret_scope import SecretScopeDep
 from api.validation.git_sources import resolve_git_source
 from api.validation.reference_checks import check_components_exist
+from api.validation.resource_apps import ORDINARY_APP
 from api.views.apps import load_app_view, load_app_views
 from api.views.traffic_stats import load_app_view_with_traffic
 from iarnet.errors import (
@@ -138,7 +139,7 @@ async def analyze_app(app: AppName, context: ContextDep, starter: StarterDep, ru
     summary="Deploy components",
     status_code=202,
     responses=error_responses(NotFound, NothingToRun, ChangeInProgress, PrerequisiteMissing),
-    dependencies=[require("app.deploy", "app")],
+    dependencies=[require("app.deploy", "app"), ORDINARY_APP],
 )
 async def deploy_components(
     app: AppName, context: ContextDep, starter: StarterDep, runs: RunsDep, body: DeployComponentsBody

@@ -11,6 +11,7 @@ from api.routes.changes import deploy_app, start_app
 from api.runs.starter import RunAccepted
 from api.schemas.compat_application import Application, to_application
 from api.secret_scope import SecretScope
+from api.validation.resource_apps import require_ordinary_app
 from api.views.apps import AppRecords, load_app_records, load_records_of_apps
 from iarnet.errors import ChangeInProgress, NotFound, PrerequisiteMissing
 from iarnet.models.access import Principal
@@ -81,6 +82,7 @@ async def run_application(
     if app.status == "stopped" and app.revision:
         run = await start_app(app.name, context, starter, response)
     else:
+        await require_ordinary_app(context.store, app.name)
         run = await deploy_app(app.name, context, starter, SecretScope(context, principal, app.project), response)
     return CompatDeployAccepted(id=app.name, **run.model_dump())
 

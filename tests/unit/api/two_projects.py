@@ -6,6 +6,7 @@ from typing import Any
 import httpx
 
 from api.context import ApiContext
+from iarnet.managed.creation import build_resource, create_resource
 from iarnet.models.activity_io import BeginChangeInput
 from iarnet.models.analysis import Analysis, Evidence
 from iarnet.models.app import AppEvent, AppOverrides, Revision
@@ -46,6 +47,7 @@ class Names:
             "deployment_id": f"{app}.1",
             "host": f"{app}.localhost",
             "instance": f"iarnet-{app}-web-r1-0",
+            "resource": f"{self.project}-data",
             "route_id": f"{app}-canary",
             "workflow_id": f"change.{app}",
             "task_id": self.task_id,
@@ -71,6 +73,10 @@ async def create_project(context: ApiContext, admin: httpx.AsyncClient, project:
     await send("POST", "projects", {"name": project})
     await send("PUT", f"projects/{project}/role-bindings/group/{project}-team", {"role": "viewer"})
     await _deploy_app(context, Names(project))
+    data = build_resource(
+        context.resource_catalog, f"{project}-data", "redis", {}, project=project, actor="admin", now=context.clock()
+    )
+    await create_resource(context.store, data)
     await send("PUT", f"secrets/{project}-secret", {"value": "sesame"})
     await send("PUT", f"registries/{project}.example.com", {"username": project, "password": "x", "verify": False})
     await send("POST", "services", {"name": f"{project}-service", "endpoints": ["http://192.0.2.7"], "ttl_s": 60})

@@ -1,0 +1,107 @@
+"""Activities of the workflows that deploy and delete managed resources."""
+
+from collections.abc import Awaitable
+from typing import TypeVar
+
+from temporalio import activity
+
+from activities.heartbeat import auto_heartbeat
+from iarnet.errors import Conflict, IarnetError, ProviderRefused
+from iarnet.managed.catalog import ResourceCatalog
+from iarnet.managed.changes import check_deletion, find_resource_app, plan_deployment
+from iarnet.managed.external import apply_url, forget_resource, require_resource_url, store_password
+from iarnet.models.managed_resource import ManagedResource, ResourceHealth
+from iarnet.models.resource_changes import (
+    DeleteResourceRequest,
+    DeployResourceRequest,
+    ResourceDeletion,
+    ResourceDeployment,
+)
+from iarnet.secrets.base import SecretStore
+from iarnet.store.base import Clock, Store
+
+T = TypeVar("T")
+
+
+class ResourceActivities:
+    """Activities that need only the store and the resource types, so any worker runs them."""
+
+    def __init__(self, store: Store, secrets: SecretStore, catalog: ResourceCatalog, clock: Clock) -> None:
+        self._store = store
+        self._secrets = secrets
+        self._catalog = catalog
+        self._clock = clock
+
+    @activity.defn
+    async def plan_resource(self, request: DeployResourceRequest) -> ResourceDeployment:
+        """Validate changed settings, and return how to apply them."""
+        return await plan_deployment(self._store, self._catalog, request.resource, request.settings)
+
+    @activity.defn
+    async def save_resource_settings(self, resource: ManagedResource) -> None:
+        """Record the settings with which a resource now runs."""
+        changes = {"settings": resource.settings}
+        await self._store.resources.update(resource.name, lambda current: current.model_copy(update=changes))
+
+    @activity.defn
+    async def deploy_plugin_resource(self, resource: ManagedResource) -> None:
+        """Call the plugin's `deploy`, and record the settings and the URL. The password stays out of the history."""
+        async with auto_heartbeat():
+            try:
+                text = await _call_plugin(resource, self._catalog.get_plugin_of(resource).deploy(resource))
+                url = require_resource_url(text if isinstance(text, str) else "")
+            except IarnetError as error:
+                if not resource.url:
+                    await self._record_failure(resource.name, error)
+                raise
+            deployed = apply_url(resource, url).model_copy(update={"allows_local": True, "health": None})
+            await store_password(self._secrets, deployed, url)
+            await self._store.resources.update(resource.name, lambda _: deployed)
+
+    @activity.defn
+    async def begin_resource_deletion(self, request: DeleteResourceRequest) -> ResourceDeletion:
+        """Mark a resource, so that nothing is bound to it any longer. Raises `Conflict` if something is."""
+        resource = await self._store.resources.get(request.resource)
+        if resource.kind not in ("template", "plugin"):
+            hint = f"Run `iarnet resources rm {resource.name}`."
+            raise Conflict(f"{resource.name} is not deleted by a workflow.", where=resource.name, hint=hint)
+        await check_deletion(self._store, self._catalog, resource, request.keep_data)
+        await self._store.resources.begin_deletion(resource.name)
+        return ResourceDeletion(
+            has_app=await find_resource_app(self._store, resource.name) is not None,
+            needs_plugin=resource.kind == "plugin" and not request.keep_data,
+        )
+
+    @activity.defn
+    async def delete_plugin_resource(self, name: str) -> None:
+        """Call the plugin's `delete`."""
+        async with auto_heartbeat():
+            resource = await self._store.resources.get(name)
+            await _call_plugin(resource, getattr(self._catalog.get_plugin_of(resource), "delete")(resource))  # noqa: B009
+
+    @activity.defn
+    async def abort_resource_deletion(self, name: str) -> None:
+        """Remove the mark from a resource whose deletion has failed."""
+        await self._store.resources.update(name, lambda current: current.model_copy(update={"is_deleting": False}))
+
+    @activity.defn
+    async def finish_resource_deletion(self, name: str) -> None:
+        """Delete the row of a marked resource. A repetition spares a new resource of the same name."""
+        if (resource := await self._store.resources.find(name)) and resource.is_deleting:
+            await forget_resource(self._store, self._secrets, resource)
+
+    async def _record_failure(self, name: str, error: IarnetError) -> None:
+        health = ResourceHealth(is_healthy=False, message=self._secrets.redact(error.message), since=self._clock())
+        await self._store.resources.update(name, lambda current: current.model_copy(update={"health": health}))
+
+
+async def _call_plugin(resource: ManagedResource, call: Awaitable[T]) -> T:
+    try:
+        return await call
+    except IarnetError:
+        raise
+    except Exception as error:
+        activity.logger.exception("plugin failed")
+        message = f"The plugin of the type {resource.type} failed: {type(error).__name__}: {str(error)[:500]}"
+        hint = "The log of the node has the traceback. Correct the cause, and repeat the command."
+        raise ProviderRefused(message, where=resource.name, hint=hint) from error

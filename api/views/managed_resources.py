@@ -1,0 +1,110 @@
+"""The status of managed resources, derived from their applications, health checks and allocations."""
+
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from api.context import ApiContext
+from api.schemas.resources import ManagedResourceView, ResourceStatus, ResourceTypeView
+from api.views.apps import AppView, load_app_views
+from iarnet.errors import NotFound
+from iarnet.managed.catalog import ResourceCatalog
+from iarnet.models.app import AppStatus
+from iarnet.models.managed_resource import ManagedResource
+from iarnet.planning.allocation_lifecycle import derive_status
+
+_STATUS_OF_APP: dict[AppStatus, ResourceStatus] = {
+    "idle": "pending",
+    "deploying": "deploying",
+    "running": "ready",
+    "degraded": "unhealthy",
+    "stopping": "stopped",
+    "stopped": "stopped",
+    "failed": "failed",
+    "deleting": "deleting",
+}
+
+
+class _State(NamedTuple):
+    status: ResourceStatus
+    message: str = ""
+    provider_id: str = ""
+
+
+async def load_resource_views(context: ApiContext, resources: Sequence[ManagedResource]) -> list[ManagedResourceView]:
+    """Return the views of resources, in the same order."""
+    store, names = context.store, {each.name for each in resources if each.kind == "template"}
+    projects = frozenset(each.project for each in resources)
+    apps = [app for app in await store.apps.list(projects) if app.name in names] if names else []
+    app_views = {view.name: view for view in await load_app_views(store, apps)}
+    bindings = await store.resource_bindings.list_bindings()
+    views = []
+    for resource in resources:
+        if resource.kind == "capacity":
+            state = await _describe_capacity(context, resource)
+        elif resource.kind == "template":
+            state = _describe_app(resource, app_views.get(resource.name))
+        else:
+            state = _describe_health(resource)
+        views.append(
+            ManagedResourceView(
+                id=resource.name,
+                config=resource.settings,
+                **resource.model_dump(include={"project", "type", "kind", "url", "allocation_id", "created_at"}),
+                **(state._replace(status="deleting", message="") if resource.is_deleting else state)._asdict(),
+                bound_apps=tuple(binding.app for binding in bindings if binding.resource == resource.name),
+                is_configured=bool(resource.configured_by),
+                created_by=resource.actor,
+            )
+        )
+    return views
+
+
+def list_type_views(catalog: ResourceCatalog) -> list[ResourceTypeView]:
+    """Return the views of all types, ordered by name."""
+    return [
+        ResourceTypeView(
+            name=name,
+            kind=catalog.get_kind(name),
+            description=each.description,
+            settings=each.settings,
+            variables=tuple(each.binding.env),
+            has_data=bool(each.volumes),
+            can_rotate=each.has_password,
+        )
+        for name, each in sorted(catalog.types.items())
+    ]
+
+
+def _describe_app(resource: ManagedResource, app: AppView | None) -> _State:
+    if app is None:
+        return _State("pending", f"If it stays undeployed, run `iarnet resources update {resource.name}`.")
+    status = _STATUS_OF_APP[app.status]
+    provider_id = next((i.provider_id for c in app.components for i in c.instances), "")
+    failure = app.deployment.failure if app.deployment else None
+    if status == "ready" and any(component.state != "running" for component in app.components):
+        status = "unhealthy"
+    if status == "stopped" and failure and not app.revision:
+        status = "failed"
+    if status == "unhealthy":
+        return _State(status, f"Its server is not running. See `iarnet status {resource.name}`.", provider_id)
+    return _State(status, failure.message if failure and status == "failed" else "", provider_id)
+
+
+def _describe_health(resource: ManagedResource) -> _State:
+    if resource.health is None:
+        return _State("pending" if resource.url else "deploying")
+    if resource.health.is_healthy:
+        return _State("ready")
+    return _State("unhealthy" if resource.url else "failed", resource.health.message)
+
+
+async def _describe_capacity(context: ApiContext, resource: ManagedResource) -> _State:
+    ended = _State("failed", "Its allocation has ended. Delete the resource, and create it again.")
+    try:
+        allocation = await context.store.tasks.get(resource.allocation_id)
+    except NotFound:
+        return ended
+    status = derive_status(allocation, context.clock())
+    if status == "active" and allocation.active_attempt:
+        return _State("ready", provider_id=allocation.active_attempt.provider_id)
+    return _State("pending", allocation.message) if status == "pending" else ended

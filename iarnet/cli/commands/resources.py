@@ -1,0 +1,201 @@
+"""The `resources` commands that create, list, change and delete managed resources."""
+
+import sys
+from typing import Annotated, Any
+
+import typer
+
+from iarnet.cli.arguments import DetachOption, YesOption, confirm_action, is_app_name, parse_key_values
+from iarnet.cli.exit_codes import EXIT_FAILED
+from iarnet.cli.output import colorize_status
+from iarnet.cli.progress import follow_run
+from iarnet.cli.session import CliSession, get_session
+from iarnet.errors import InvalidInput
+
+ResourceArgument = Annotated[str, typer.Argument(metavar="NAME", help="Resource name.", show_default=False)]
+_SettingsOption = Annotated[
+    list[str] | None,
+    typer.Option("--set", metavar="KEY=VALUE", help="A setting of the type, such as memory=1Gi. Repeatable."),
+]
+
+
+def list_resources(ctx: typer.Context) -> None:
+    """List resources with their type and status."""
+    session = get_session(ctx)
+    found = session.client.get("resources")
+    if session.output.json or not found["resources"]:
+        return session.output.print_result(found, "No resources. Create one with `iarnet resources create`.")
+    rows = [
+        (each["id"], each["type"], colorize_status(each["status"]), _locate(each), ", ".join(each["bound_apps"]))
+        for each in found["resources"]
+    ]
+    columns = ("name", "type", "status", "location", "bound to")
+    return session.output.print_project_table(columns, rows, [each["project"] for each in found["resources"]])
+
+
+def list_types(
+    ctx: typer.Context,
+    name: Annotated[
+        str, typer.Argument(metavar="TYPE", help="Show the settings of this type.", show_default=False)
+    ] = "",
+) -> None:
+    """List resource types, or the settings of one."""
+    session = get_session(ctx)
+    found = session.client.get("resource-types")
+    types = {each["name"]: each for each in found["types"]}
+    if name and name not in types:
+        raise InvalidInput(f"Unknown type `{name}`.", where="TYPE", hint=f"Use one of: {', '.join(types)}.")
+    if session.output.json:
+        return session.output.print_json(types[name] if name else found)
+    if not name:
+        return session.output.print_table(("type", "description"), ((n, t["description"]) for n, t in types.items()))
+    session.output.print_text(types[name]["description"])
+    rows = (_describe_setting(key, setting) for key, setting in types[name]["settings"].items())
+    return session.output.print_table(("setting", "values", "default", "description"), rows)
+
+
+def show_resource(ctx: typer.Context, name: ResourceArgument) -> None:
+    """Show a resource's status and settings."""
+    session = get_session(ctx)
+    found = session.client.get("resources", _validate(name))
+    _print_status(session, found)
+    if not session.output.json:
+        rows = [*found["config"].items(), ("bound to", ", ".join(found["bound_apps"]) or "nothing")]
+        for key, value in rows:
+            session.output.print_text(f"  {key}: {value}")
+
+
+def create_resource(
+    ctx: typer.Context,
+    resource_type: Annotated[
+        str, typer.Argument(metavar="TYPE", help="One of `iarnet resources types`.", show_default=False)
+    ],
+    name: ResourceArgument,
+    *,
+    settings: _SettingsOption = None,
+    provider: Annotated[str | None, typer.Option(metavar="ID", help="Create it on this provider.")] = None,
+    region: Annotated[str | None, typer.Option(metavar="NAME", help="Create it in this region.")] = None,
+    pool: Annotated[str | None, typer.Option(metavar="NAME", help="Create it in this pool.")] = None,
+    reuse_data: Annotated[
+        bool, typer.Option("--reuse-data", help="Start with the data of a deleted resource of this name.")
+    ] = False,
+    detach: DetachOption = False,
+) -> None:
+    """Create a database, a store or held capacity."""
+    session = get_session(ctx)
+    if resource_type == "external":
+        hint = f"Run `iarnet resources register {name} URL`."
+        raise InvalidInput("An external resource needs a URL.", where="TYPE", hint=hint)
+    body = {
+        "id": _validate(name),
+        "type": resource_type,
+        "config": _parse_settings(settings),
+        "placement": {"provider": provider, "region": region, "pool": pool},
+        "reuse_data": reuse_data,
+    }
+    accepted = session.client.post("resources", body=body)
+    if accepted["allocation_id"] and not detach:
+        session.client.get("allocations", accepted["allocation_id"], wait_s=10)
+    _report_deployment(session, accepted, detach=detach)
+
+
+def register_resource(
+    ctx: typer.Context,
+    name: ResourceArgument,
+    url: Annotated[
+        str,
+        typer.Argument(
+            metavar="URL", help="Its URL or absolute path, or - to read that from stdin.", show_default=False
+        ),
+    ],
+) -> None:
+    """Register an existing database or store.
+
+    It is health-checked, and never modified.
+    """
+    session = get_session(ctx)
+    body = {"id": _validate(name), "type": "external", "url": sys.stdin.readline().strip() if url == "-" else url}
+    found = session.client.post("resources", body=body)
+    _print_status(session, found)
+    if found["status"] != "ready":
+        session.output.print_note(
+            f"It is registered, and is checked again. Remove it with `iarnet resources rm {name}`."
+        )
+        raise typer.Exit(EXIT_FAILED)
+
+
+def update_resource(
+    ctx: typer.Context, name: ResourceArgument, settings: _SettingsOption = None, detach: DetachOption = False
+) -> None:
+    """Change a resource's settings, or deploy it again.
+
+    A backup precedes a new major version.
+    """
+    session = get_session(ctx)
+    accepted = session.client.patch("resources", _validate(name), body={"config": _parse_settings(settings)})
+    _report_deployment(session, accepted, detach=detach)
+
+
+def delete_resource(
+    ctx: typer.Context,
+    name: ResourceArgument,
+    yes: YesOption = False,
+    delete_data: Annotated[
+        bool, typer.Option("--delete-data", help="Delete its data too. This can't be undone.")
+    ] = False,
+    detach: DetachOption = False,
+) -> None:
+    """Delete a resource that is not bound.
+
+    Its data is kept unless --delete-data is specified.
+    """
+    session = get_session(ctx)
+    confirm_action(session, f"Delete {_validate(name)}{' and all its data' if delete_data else ''}?", yes=yes)
+    accepted = session.client.delete("resources", name, keep_data=not delete_data)
+    if accepted["run"] and detach:
+        return session.output.print_result(accepted, f"Deleting {name}.")
+    if accepted["run"]:
+        follow_run(session, accepted["run"])
+    is_kept = accepted["kind"] == "template" and not delete_data
+    remainder = f" `iarnet volumes ls {name}` lists its data, which is kept." if is_kept else ""
+    return session.output.print_result({"id": name, "removed": True}, f"Deleted {name}.{remainder}")
+
+
+def _report_deployment(session: CliSession, accepted: dict[str, Any], *, detach: bool) -> None:
+    name = accepted["id"]
+    if detach:
+        return session.output.print_result(accepted, f"Follow {name} with `iarnet resources show {name}`.")
+    result = follow_run(session, accepted["run"]).result if accepted["run"] else None
+    _print_status(session, session.client.get("resources", name))
+    for note in (result or {}).get("notes", ()):
+        session.output.print_note(note, style="yellow")
+    return None
+
+
+def _print_status(session: CliSession, resource: dict[str, Any]) -> None:
+    place = f" ({location})" if (location := _locate(resource)) else ""
+    text = f"{resource['id']}: {resource['type']}, {resource['status']}{place}. {resource['message']}"
+    session.output.print_result(resource, text.strip())
+
+
+def _locate(resource: dict[str, Any]) -> str:
+    allocation = f"allocation {resource['allocation_id']}" if resource["allocation_id"] else ""
+    return ", ".join(filter(None, (resource["url"], resource["provider_id"], allocation)))
+
+
+def _describe_setting(name: str, setting: dict[str, Any]) -> tuple[str, ...]:
+    default = "required" if setting["default"] is None else str(setting["default"])
+    fixed = " It cannot be changed later." if setting["immutable"] else ""
+    values = ", ".join(map(str, setting["choices"])) or setting["type"]
+    return name, values, default, f"{setting['description']}{fixed}".strip()
+
+
+def _parse_settings(texts: list[str] | None) -> dict[str, str]:
+    return parse_key_values(texts, "--set", example="memory=1Gi")
+
+
+def _validate(name: str) -> str:
+    if is_app_name(name):
+        return name
+    hint = "Use up to 40 lowercase letters, digits and hyphens."
+    raise InvalidInput(f"Invalid resource name `{name}`.", where="NAME", hint=hint)

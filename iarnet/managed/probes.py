@@ -1,0 +1,128 @@
+"""Health checks of external resources. They open a protocol's handshake, and send no credentials or queries."""
+
+import asyncio
+import ipaddress
+import os
+import re
+import ssl
+import struct
+from functools import cache
+from typing import NamedTuple
+
+from iarnet.errors import IarnetError, InvalidUrl
+from iarnet.models.resource_url import FILE_TYPE, ResourceUrl
+from iarnet.runtime.ssrf_guard import extract_embedded_ipv4, resolve_host_addresses
+
+PROBE_TIMEOUT_S = 5.0
+_PRIVATE_HINT = "Ask an administrator of the node to register it."
+_MAX_REPLY_BYTES = 64
+
+
+class _Handshake(NamedTuple):
+    """A request, and a pattern that matches the beginning of a working server's reply."""
+
+    request: bytes
+    reply: bytes
+
+
+# The BSON document {hello: 1, $db: "admin"}.
+_MONGODB_HELLO = b"\x1f\0\0\0\x10hello\0\x01\0\0\0\x02$db\0\x06\0\0\0admin\0\0"
+_HTTP_REPLY = rb"HTTP/1\.[01] [1-4]"
+_HANDSHAKES = {
+    # SSLRequest (PostgreSQL manual, "Message Formats"), to which the server replies S or N.
+    "postgres": _Handshake(struct.pack("!II", 8, 80877103), rb"[SN]"),
+    # PING, which a server that wants a password also answers.
+    "redis": _Handshake(b"PING\r\n", rb"\+PONG|-NOAUTH|-NOPERM"),
+    # An OP_MSG (MongoDB wire protocol), whose reply has the same opcode, 2013.
+    "mongodb": _Handshake(
+        struct.pack("<iiiiIB", 21 + len(_MONGODB_HELLO), 1, 0, 2013, 0, 0) + _MONGODB_HELLO, rb".{12}\xdd\x07\0\0"
+    ),
+    # The protocol header of AMQP 0-9-1, answered by a method frame on channel 0.
+    "rabbitmq": _Handshake(b"AMQP\0\0\x09\x01", rb"\x01\0\0"),
+    # The Bolt handshake, offering versions 5.0 to 5.8, 4.2 to 4.4, 4.1 and 3.
+    "neo4j": _Handshake(bytes.fromhex("6060b017 00080805 00020404 00000104 00000003"), rb"\0\0.[\0-\x05]"),
+}
+"""MySQL has none: it blocks a host after `max_connect_errors` handshakes that are not completed, by default 100."""
+
+
+async def resolve_allowed_addresses(url: ResourceUrl, *, allows_local: bool) -> tuple[str, ...]:
+    """Return the IP addresses of a URL's host, to which the caller must connect instead of the name.
+
+    Raises:
+        InvalidUrl: An address is link-local, as those of cloud metadata are, or is private without `allows_local`.
+        SourceError: The host cannot be resolved.
+    """
+    addresses = await resolve_host_addresses(
+        url.host, url.port, allow_private=allows_local, hint=_PRIVATE_HINT, time_s=PROBE_TIMEOUT_S
+    )
+    for text in addresses:
+        address = ipaddress.ip_address(text.partition("%")[0])
+        address = extract_embedded_ipv4(address) or address
+        if address.is_link_local or address.is_unspecified or address.is_multicast:
+            message = f"The host {url.host} has a link-local, multicast or unspecified address."
+            raise InvalidUrl(message, where=url.host, hint="Use the address of the database or store itself.")
+    return addresses
+
+
+async def find_problem(url: ResourceUrl, *, allows_local: bool) -> str:
+    """Return why a resource is unhealthy, or "" if it is healthy. The text has nothing that the server has sent."""
+    try:
+        if url.type == FILE_TYPE:
+            async with asyncio.timeout(PROBE_TIMEOUT_S):
+                is_readable = allows_local and await asyncio.to_thread(os.access, url.path, os.R_OK)
+            return "" if is_readable else f"{url.path} does not exist, or the node may not read it."
+        addresses = await resolve_allowed_addresses(url, allows_local=allows_local)
+    except IarnetError as error:
+        return error.message
+    except TimeoutError:
+        return f"The file system of {url.path} does not respond."
+    problem = ""
+    for address in addresses[:4]:
+        if not (problem := await _probe_address(url, address)):
+            break
+    return problem
+
+
+async def _probe_address(url: ResourceUrl, address: str) -> str:
+    server = f"[{url.host}]:{url.port}" if ":" in url.host else f"{url.host}:{url.port}"
+    try:
+        async with asyncio.timeout(PROBE_TIMEOUT_S):
+            is_working = await _shake_hands(url, address, _select_handshake(url, server))
+    except TimeoutError:
+        return f"{server} has not responded within {PROBE_TIMEOUT_S:g} s."
+    except ssl.SSLError as error:
+        return f"The TLS handshake with {server} failed ({error.reason})."
+    except OSError as error:
+        return f"Cannot connect to {server}: {os.strerror(error.errno) if error.errno else 'it has closed'}."
+    return "" if is_working else f"{server} does not respond as a working {url.type} server."
+
+
+def _select_handshake(url: ResourceUrl, server: str) -> _Handshake | None:
+    if url.type in ("http", "s3"):
+        request = f"GET {url.path or '/'} HTTP/1.1\r\nHost: {server}\r\nConnection: close\r\n\r\n"
+        return _Handshake(request.encode(), _HTTP_REPLY)
+    return _HANDSHAKES.get(url.type)
+
+
+async def _shake_hands(url: ResourceUrl, address: str, handshake: _Handshake | None) -> bool:
+    context = await asyncio.to_thread(_load_tls_context) if url.has_tls else None
+    reader, writer = await asyncio.open_connection(
+        address, url.port, ssl=context, server_hostname=url.host if context else None
+    )
+    try:
+        if handshake is None:
+            return True
+        writer.write(handshake.request)
+        reply = b""
+        while chunk := await reader.read(_MAX_REPLY_BYTES - len(reply)):
+            reply += chunk
+            if re.match(handshake.reply, reply, re.DOTALL):
+                return True
+        return False
+    finally:
+        writer.transport.abort()
+
+
+@cache
+def _load_tls_context() -> ssl.SSLContext:
+    return ssl.create_default_context()

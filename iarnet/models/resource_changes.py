@@ -1,0 +1,51 @@
+"""Inputs and results of the workflows that deploy and delete resources, and of their activities."""
+
+from typing import Literal
+
+from iarnet.models.base import AppName, Value, WorkflowRequest
+from iarnet.models.managed_resource import ManagedResource, ResourceConfig
+from iarnet.models.workflow_io import ChangeRequest
+
+
+class DeployResourceRequest(WorkflowRequest):
+    """Input of `DeployResource`. `settings` holds only those that change."""
+
+    resource: AppName
+    settings: ResourceConfig = {}
+
+
+class DeleteResourceRequest(WorkflowRequest):
+    """Input of `DeleteResource`."""
+
+    resource: AppName
+    keep_data: bool = True
+
+
+class ResourceResult(Value):
+    """Result of `DeployResource` and `DeleteResource`."""
+
+    resource: AppName
+    notes: tuple[str, ...] = ()
+
+
+class ResourceDeployment(Value):
+    """How a resource reaches new settings.
+
+    Attributes:
+        resource: The resource as it will be.
+        change: The deployment of its application; None if a plugin deploys it.
+        upgrade: How its data reaches another major version, if it has to.
+        previous_revision: The revision of its application that ran last, or 0.
+    """
+
+    resource: ManagedResource
+    change: ChangeRequest | None = None
+    upgrade: Literal["in-place", "restore"] | None = None
+    previous_revision: int = 0
+
+
+class ResourceDeletion(Value):
+    """What remains to be done once a resource is marked for deletion."""
+
+    has_app: bool
+    needs_plugin: bool
