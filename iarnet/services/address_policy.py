@@ -22,7 +22,7 @@ Reach = Literal["public", "private", "machine", "application"]
 machine, or also in an application's network."""
 
 RESOLVE_INTERVAL_S = 10.0
-_RESOLVE_TIMEOUT_S = 5.0
+RESOLVE_TIMEOUT_S = 5.0
 _CONCURRENT_LOOKUPS = 4
 _MAX_ADDRESSES = 8
 _FORGET_AFTER_S = 600.0
@@ -72,7 +72,7 @@ class AddressPolicy:
         self._own_addresses: frozenset[IpAddress] = frozenset()
         self._inspected_at: float | None = None
 
-    async def refresh(self, origins: Iterable[Origin], within_s: float = _RESOLVE_TIMEOUT_S) -> None:
+    async def refresh(self, origins: Iterable[Origin], within_s: float = RESOLVE_TIMEOUT_S) -> None:
         """Look up the hosts whose addresses are outdated. Wait at most `within_s`, and only for new hosts."""
         now = time.monotonic()
         if self._inspected_at is None or now - self._inspected_at > RESOLVE_INTERVAL_S:
@@ -150,7 +150,7 @@ class AddressPolicy:
         try:
             # Lookups share the event loop's threads with the rest of the node.
             async with self._slots:
-                found = await resolve_host_addresses(host, 0, allow_private=True, time_s=_RESOLVE_TIMEOUT_S)
+                found = await resolve_host_addresses(host, 0, allow_private=True, time_s=RESOLVE_TIMEOUT_S)
             lookup.addresses = tuple(sorted(found))
         except IarnetError:
             pass  # an outage of DNS must not take working endpoints away, so the previous addresses stay

@@ -10,7 +10,7 @@ import structlog
 
 from iarnet.errors import Conflict, IarnetError, InvalidUrl, PrerequisiteMissing
 from iarnet.models.service_registry import Origin, ServiceEndpoint, ServiceId
-from iarnet.services.address_policy import AddressPolicy
+from iarnet.services.address_policy import RESOLVE_TIMEOUT_S, AddressPolicy
 from iarnet.services.catalog import ServiceCatalog
 from iarnet.services.targets import DEFAULT_TIMEOUT_S, HealthReport, ServiceRequest, ServiceResponse, Target, Upstream
 from iarnet.store.base import Clock
@@ -159,7 +159,9 @@ class GatewayController:
         # An exposed service that is stopped or expired stays, so that its callers get 503 rather than 401.
         targets = {each.id: each.target or Target(()) for each in items if each.target or each.id in salts}
         if targets:
-            await self._policy.refresh((o for each in targets.values() for o, _ in each.origins), _DNS_WAIT_S)
+            # At the start, a short wait would take endpoints away from an Envoy that has outlived the last process.
+            within_s = _DNS_WAIT_S if self._upstreams else RESOLVE_TIMEOUT_S
+            await self._policy.refresh((o for each in targets.values() for o, _ in each.origins), within_s)
         refusals: dict[tuple[ServiceId, Origin], InvalidUrl] = {}
         upstreams = [
             Upstream(

@@ -114,15 +114,16 @@ class ServiceGateway:
         """Return the health of each server: the best of its addresses. Raises `GatewayUnavailable`."""
         if not self._applied:
             return {}
-        hosts: dict[tuple[str, str], list[EndpointHealth]] = {}
+        hosts: dict[tuple[str, str, int], list[EndpointHealth]] = {}
         upstreams = self._applied[0]
         for cluster, host in await self._admin.host_statuses():
-            hosts.setdefault((cluster, host.get("hostname", "")), []).append(_parse_health(host))
+            port = host["address"]["socket_address"]["port_value"]
+            hosts.setdefault((cluster, host.get("hostname", ""), port), []).append(_parse_health(host))
         return {
             (each.service, origin): min(found, key=_BEST_FIRST.index)
             for each in upstreams
             for origin, _ in each.addresses
-            if (found := hosts.get((str(each.service), origin.authority)))
+            if (found := hosts.get((str(each.service), origin.authority, origin.port)))
         }
 
     async def call(self, service: ServiceId, request: ServiceRequest, timeout_s: float) -> ServiceResponse:

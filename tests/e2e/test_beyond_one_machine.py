@@ -14,6 +14,8 @@ from tests.e2e.engine import list_engine_objects
 from tests.e2e.harness import until
 from tests.e2e.test_crash import SLOW, containers, is_running, release_instance, wait_for_deployment
 from tests.e2e.topology import Api, Topology, Worker, run_processes, run_topology
+from tests.http_backend import run_backend
+from tests.users import bearer
 
 pytestmark = [pytest.mark.slow, pytest.mark.e2e, pytest.mark.docker]
 
@@ -57,6 +59,24 @@ def test_apis_share_state(cluster: Cluster, repositories: Path, docker_url: str)
     assert instance["provider_id"] in problem["message"]
     cluster.other.ok("delete", "spread", "--yes")
     assert list_engine_objects(docker_url, "spread") == []
+
+
+def test_apis_share_the_service_registry(cluster: Cluster, repositories: Path) -> None:
+    cluster.one.ok("deploy", application(repositories / "listed", server()).url, "--name", "listed")
+    assert cluster.one.ok("services", "call", "listed.web").out == "ok\n"
+    # The other API cannot know that the worker's `localhost` is its own.
+    assert "cannot be called" in cluster.other.cli("services", "call", "listed.web").err
+    cluster.one.ok("delete", "listed", "--yes")
+    with run_backend() as backend:
+        cluster.one.ok("services", "register", "shared", backend.url)
+        assert cluster.other.ok("services", "call", "shared").json["port"] == backend.port
+        url, headers = f"{cluster.other.url}/api/v1/services/shared/config?follow=true", bearer(cluster.other.token)
+        with httpx.stream("GET", url, headers=headers, timeout=60) as stream:
+            events = (json.loads(line[5:]) for line in stream.iter_lines() if line.startswith("data:"))
+            assert next(events)["version"] == 0
+            cluster.one.api("PUT", "/api/v1/services/shared/config", {"values": {"size": 2}})
+            assert next(events)["values"] == {"size": 2}
+        cluster.other.ok("services", "rm", "shared", "--yes")
 
 
 def test_both_workers_poll_the_task_queue(cluster: Cluster) -> None:

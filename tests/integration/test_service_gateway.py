@@ -244,6 +244,18 @@ async def test_direct_calls_need_the_key_and_outlive_the_node(site: Site, backen
 
 
 @slow
+async def test_unusual_registration_does_not_block_others(registry: ServiceRegistry, backend: Backend) -> None:
+    """Envoy rejects a whole file for one invalid service, so whatever passes validation must be valid for it."""
+    hosts = ("127.0.0.1", "localhost", "2130706433", "0x7f000001", "[::1]", "[::ffff:127.0.0.1]")
+    urls = [f"{scheme}://{host}:{backend.port}" for scheme in ("http", "https") for host in hosts]
+    extremes = {"timeout_s": 3600, "health_interval_s": 300, "circuit_breaker": {"failures": 1000, "open_s": 1.0001}}
+    path = "/" + "".join(map(chr, range(0x21, 0x7F)))
+    await register(registry, *urls, service=ServiceId("default", "a_-" + "b" * 37), health_check=path, **extremes)
+    await register(registry, backend.url)
+    assert (await call(registry)).status == 200
+
+
+@slow
 async def test_port_in_use_refuses_exposing_but_not_calls(site: Site, backend: Backend) -> None:
     with socket.create_server(("127.0.0.1", 0)) as occupant:
         async with site.open(f"127.0.0.1:{occupant.getsockname()[1]}") as registry:
