@@ -26,6 +26,7 @@ from iarnet.errors import (
     StopUnconfirmed,
     VolumeUnavailable,
 )
+from iarnet.firewall.client_providers import list_client_providers
 from iarnet.models.activity_io import PrepareChangeInput
 from iarnet.models.app import Revision
 from iarnet.models.edge import Edge
@@ -349,6 +350,8 @@ class PlanningActivities:
         own = (s.info.id for s in self._candidate_providers(snapshot) if s.info.origin == "internal")
         used = [snapshot.states[id].info.capabilities for id in placement.provider_ids]
         https_port = _INGRESS_HTTPS_PORT if len(used) == 1 and used[0].native_services else self._https_port
+        clients = await list_client_providers(self._store, revision.app, snapshot.firewall_rules)
+        clients &= snapshot.active & {state.info.id for state in self._candidate_providers(snapshot)}
         return await self._networking.plan(
             NetworkingRequest(
                 revision=revision,
@@ -362,7 +365,8 @@ class PlanningActivities:
                 dry_run=prepare.dry_run,
                 rolling_back=prepare.compensation,
                 controller_ids=[id for id in own if id not in prepare.request.avoid_providers],
-            )
+            ),
+            clients - {*prepare.request.avoid_providers},
         )
 
     async def _reserve(self, reservations: list[Lease], snapshot: AppStateSnapshot) -> list[Lease]:

@@ -19,6 +19,7 @@ from temporalio.common import WorkflowIDConflictPolicy, WorkflowIDReusePolicy
 from activities.heartbeat import auto_heartbeat
 from activities.options import SHARED_TASK_QUEUE
 from iarnet.errors import IarnetError, NotFound, StaleEpoch
+from iarnet.firewall.client_providers import list_client_providers
 from iarnet.gateway.base import Gateways
 from iarnet.models.access import ACTOR_MEMO_KEY, SYSTEM_ACTOR
 from iarnet.models.app import App, AppEvent
@@ -214,11 +215,12 @@ class ReconcileActivities:
         )
 
     async def _list_published_apps(self, provider_id: str, apps: Iterable[str]) -> set[str]:
-        """Return the applications among `apps` that have a component with this entry provider."""
+        """Return the applications among `apps` for which this is an entry provider or a client provider."""
         store, found = self._store, set()
         for app in apps:
             entries = await load_entry_providers(store, app, await store.traffic.list_services(app))
-            if provider_id in entries.values():
+            clients = await list_client_providers(store, app, await store.firewall.list_rules(app))
+            if provider_id in {*entries.values(), *clients}:
                 found.add(app)
         return found
 

@@ -345,6 +345,7 @@ async def _start_workers(
         The health watches, whose stale activities are still to be recovered.
     """
     watch_activities = WatchActivities(adapters.store, adapters.providers, adapters.monitors, client, utc_now)
+    adapters.firewall.enable_tunnels(watch_activities.start_change)
     for provider in extra_providers:
         await supervisor.attach_existing(provider)
     await stack.enter_async_context(supervisor.supervise())

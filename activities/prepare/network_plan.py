@@ -1,7 +1,8 @@
 """Planning of an application's networking on each of its providers, with one strategy per kind of networking.
 
 A provider that runs part of an application serves all of its components. Its gateway forwards the traffic for
-instances on other providers through tunnels. So does a provider that only publishes a component's ports.
+instances on other providers through tunnels. So does a provider that only publishes a component's ports, or that
+runs another application which may connect to this one.
 """
 
 from abc import ABC, abstractmethod
@@ -64,6 +65,7 @@ class NetworkingRequest:
         domains: The application's domains.
         entry_providers: The provider whose host is each component's address. The planner sets it.
         public_hosts: The host of published ports on each provider that has native services. The planner sets it.
+        client_providers: The providers that serve the application only for other applications. The planner sets it.
     """
 
     revision: Revision
@@ -79,14 +81,15 @@ class NetworkingRequest:
     domains: Sequence[Domain] = ()
     entry_providers: Mapping[str, str] = field(default_factory=dict)
     public_hosts: Mapping[str, str] = field(default_factory=dict)
+    client_providers: Collection[str] = ()
 
     @cached_property
     def components_by_provider(self) -> dict[str, set[str]]:
         """The components on each provider after the change, including those outside its scope.
 
-        An entry provider is listed even if nothing runs on it.
+        An entry provider or a client provider is listed even if nothing runs on it.
         """
-        found: dict[str, set[str]] = {id: set() for id in self.entry_providers.values()}
+        found: dict[str, set[str]] = {id: set() for id in (*self.entry_providers.values(), *self.client_providers)}
         found |= {id: {*self.placement.list_components(id)} for id in self.placement.provider_ids}
         unfinished, active = {spec.name for spec in self.snapshot.specs}, self.snapshot.active
         untouched = [i for i in self.snapshot.actual if i.name in unfinished and not self.includes(i.component)]
@@ -233,12 +236,15 @@ class NetworkPlanner:
             "native": self._native,
         }
 
-    async def plan(self, request: NetworkingRequest) -> NetworkPlan:
+    async def plan(self, request: NetworkingRequest, clients: Collection[str] = ()) -> NetworkPlan:
         """Plan the networking on every provider that runs part of the application, and claim its host ports.
+
+        `clients` are the reachable providers of the applications that may connect to this one.
 
         Raises:
             PortTaken: A required host port is in use.
-            ProviderRefused: The application is split, and its components could not reach each other.
+            ProviderRefused: The application is split, and its components could not reach each other. Or it is a
+                resource, and a bound application would lose its connection.
         """
         selector = EntryProviderSelector(
             request.snapshot, request.components_by_provider, request.controller_ids, self._is_reachable
@@ -246,17 +252,37 @@ class NetworkPlanner:
         entries = await selector.select(request.revision.components, request.scope)
         request = replace(request, entry_providers=entries)
         try:
-            return await self._plan(request)
+            return await self._plan_with_clients(request, clients)
         except (PortTaken, ProviderRefused) as error:
             if not (forwarded := request.forwarded):
                 raise
             # A better address is no reason to refuse a deployment, and certainly not a failover.
             entries = {name: id for name, id in entries.items() if name not in forwarded}
-            plan = await self._plan(replace(request, entry_providers=entries))
+            plan = await self._plan_with_clients(replace(request, entry_providers=entries), clients)
             notes = (
                 f"{WARNING_PREFIX}{name} is not published on {id}: {error.message}" for name, id in forwarded.items()
             )
             return replace(plan, notes=(*plan.notes, *notes))
+
+    async def _plan_with_clients(self, request: NetworkingRequest, clients: Collection[str]) -> NetworkPlan:
+        """Add the client providers one by one, so that one which is refused does not cut off the others."""
+        snapshot, app = request.snapshot, request.revision.app
+        plan = await self._plan(request)
+        served = {service.provider_id for service in snapshot.services}
+        is_bound = any(rule.is_binding for rule in snapshot.firewall_rules)
+        notes = []
+        for id in sorted({*clients} - {*plan.providers}) if plan.providers else ():
+            if request.rolling_back and id not in served:
+                continue  # it may be why the change has failed
+            try:
+                extended = replace(request, client_providers=(*plan.request.client_providers, id))
+                plan = await self._plan(extended)
+            except ProviderRefused as error:
+                if is_bound and id in served and not request.rolling_back and _changes_providers(request):
+                    message = f"The bound applications on {id} would lose their connection: {error.message}"
+                    raise ProviderRefused(message, where=error.where, hint=error.hint) from error
+                notes.append(f"{WARNING_PREFIX}applications on {id} cannot reach {app}: {error.message}")
+        return replace(plan, notes=(*plan.notes, *notes))
 
     async def _plan(self, request: NetworkingRequest) -> NetworkPlan:
         _require_tunnels(request)
@@ -494,6 +520,13 @@ def _list_placed_or_forwarded(request: NetworkingRequest, provider_id: str) -> l
     placed = request.placement.list_components(provider_id)
     forwarded = {name for name, id in request.forwarded.items() if id == provider_id and request.includes(name)}
     return [c for c in request.revision.components if c.name in placed or c.name in forwarded]
+
+
+def _changes_providers(request: NetworkingRequest) -> bool:
+    snapshot = request.snapshot
+    return not {*request.placement.provider_ids} <= {service.provider_id for service in snapshot.services} or any(
+        i.provider_id not in request.components_by_provider for i in snapshot.actual
+    )
 
 
 def _require_tunnels(request: NetworkingRequest) -> None:

@@ -12,6 +12,7 @@ import structlog
 from pydantic import ValidationError
 
 from iarnet.errors import GatewayRefused, GatewayUnavailable, IarnetError, NotFound, PortTaken, ProviderRefused
+from iarnet.firewall.client_providers import ClientProviders, StartChange
 from iarnet.firewall.layout import AppLayout, load_layout
 from iarnet.gateway.base import Gateways
 from iarnet.gateway.noop import NoopGateway
@@ -100,12 +101,18 @@ class FirewallController:
         self._locks: dict[str, asyncio.Lock] = defaultdict(asyncio.Lock)
         self._filters: dict[str, dict[str, object]] = defaultdict(dict)
         self._observed: dict[str, int] = {}
+        self._clients: ClientProviders | None = None
+        self._targets: dict[str, set[str]] = defaultdict(set)
+
+    def enable_tunnels(self, start_change: StartChange) -> None:
+        """Start changes that serve an application on the providers of its sources. This needs a Temporal client."""
+        self._clients = ClientProviders(self._store, start_change)
 
     async def prepare_start(self, provider: Provider, spec: InstanceSpec) -> None:
         """Put an application's rules in place before one of its recorded instances starts.
 
         Raises:
-            IarnetError: A rule that denies something would not hold, so the instance must not start.
+            IarnetError: A rule that denies something would not hold, or a bound resource could not be reached.
         """
         firewall, provider_id = self._store.firewall, provider.info.id
         denying = [rule for rule in await firewall.list_rules(spec.app) if rule.kind != "allow-app"]
@@ -118,11 +125,12 @@ class FirewallController:
         if provider.info.capabilities.app_networks:
             address_count = max(spec.gateway_hosts.values(), default=0) + 1
             await require_app_networks(provider).ensure_network(spec.app, address_count, spec.network_size)
-        async with self._locks[provider_id]:
-            for target in sorted({rule.app for rule in grants}):
-                with suppress(IarnetError):  # another application's problem must not keep this one from starting
-                    await self._apply(target, provider_id, provider)
-            if egress:
+        for rule in grants:
+            # Unless it is bound, another application's problem must not keep this one from starting.
+            with suppress(*(() if rule.is_binding else (IarnetError,))):
+                await self._open_path(rule, provider)
+        if egress:
+            async with self._locks[provider_id]:
                 self._filters[provider_id].pop(spec.app, None)  # the host may have restarted
                 if error := (await self._apply(spec.app, provider_id, provider)).get(egress[0].id):
                     raise error
@@ -147,6 +155,24 @@ class FirewallController:
             for task in tasks.values():
                 task.cancel()
 
+    async def _open_path(self, rule: FirewallRule, provider: Provider) -> None:
+        """Apply an `allow-app` rule on a provider of its source. It has no effect while its application is stopped."""
+        info = provider.info
+        if self._clients:
+            await self._clients.await_services(rule.app, info)
+        async with self._locks[info.id]:
+            error = (await self._apply(rule.app, info.id, provider)).get(rule.id)
+        layout = await load_layout(self._store, rule.app, [rule])
+        if layout.hosts and (info.id not in layout.hosts or isinstance(error, ProviderRefused)):
+            reason = layout.find_obstacle(rule, info) or (error.message if error else "its tunnel was not set up")
+            raise ProviderRefused(
+                f"{rule.source_app} cannot reach {rule.app} from {info.id}: {reason.removesuffix('.')}.",
+                where=info.id,
+                hint=f"See `iarnet events {rule.app}`, or place {rule.source_app} on the provider of {rule.app}.",
+            )
+        if error:
+            raise error
+
     async def _apply_all(self, provider_id: str, provider: Provider | None) -> None:
         """Apply the rules of all applications on a provider. After a failure, have the next poll try again."""
         if provider and not provider.info.runs_containers:
@@ -162,9 +188,10 @@ class FirewallController:
 
     async def _try_all(self, provider_id: str, provider: Provider | None) -> bool:
         firewall = self._store.firewall
-        apps = {rule.app for rule in await firewall.list_rules()}
+        rules, targets = await firewall.list_rules(), self._targets[provider_id]
+        apps = {rule.app for rule in rules}
         apps |= {state.app for state in await firewall.list_states(provider_id=provider_id)}
-        if not apps:
+        if not (apps or targets):
             return True
         states = await self._store.providers.list_states()
         if any(each.info.id == provider_id and each.status == "unreachable" for each in states):
@@ -181,6 +208,12 @@ class FirewallController:
                     "firewall rules not lifted; retrying", app=app, provider=provider_id, problem=error.message
                 )
                 is_complete = False
+        if provider and self._clients:
+            # A former target stays under review until its services have left. Reconciliation covers a restart.
+            current = {rule.app for rule in rules if rule.source_app}
+            unsettled = {app for app in targets | current if not await self._clients.review(app, provider.info)}
+            self._targets[provider_id] = current | unsettled
+            is_complete &= not unsettled
         return is_complete
 
     async def _apply(self, app: str, provider_id: str, provider: Provider | None) -> dict[str, IarnetError]:

@@ -87,6 +87,8 @@ class AppFirewall:
         for id in provider_ids:
             if id in self.providers and self.providers[id].status == "unreachable":
                 return "pending", f"Provider {id} is unreachable."
+            if rule.source_app and id not in self.layout.hosts:
+                return "pending", f"{rule.app} has no tunnel from {id} yet; see `iarnet events {rule.app}`."
             if id not in self.states or rule not in self.states[id].applied:
                 return "pending", f"Provider {id} has not confirmed it yet."
         return "enforced", ""
@@ -98,7 +100,8 @@ class AppFirewall:
 
     def _find_address(self, rule: FirewallRule) -> str | None:
         confirmed = (state.addresses.get(rule.id) for id, state in self.states.items() if id in self.layout.hosts)
-        is_in_cluster = any(service.is_native for service in self.layout.services)
+        ids = self.layout.list_providers(rule) or self.layout.hosts
+        is_in_cluster = any(id in self.providers and self.providers[id].info.capabilities.native_services for id in ids)
         expected = f"{GATEWAY_HOST}:{rule.access_port}" if rule.access_port and not is_in_cluster else None
         return next(filter(None, confirmed), expected)
 

@@ -38,7 +38,7 @@ class StoreSnapshot:
         ports: The application that has claimed each host port.
         active: IDs of the reachable providers.
         providers: IDs of all providers.
-        published: Applications with a component whose entry provider is this one.
+        published: Applications for which this is an entry provider or a client provider.
         secrets: Applications that have generated secrets.
         apps_with_volumes: Applications with volumes on any provider, or None if that cannot be determined now.
         helpers: Names of the recorded volume helpers.

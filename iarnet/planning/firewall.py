@@ -36,8 +36,6 @@ def find_rule_obstacle(
     if rule.kind not in provider.capabilities.firewall:
         return _describe_missing_capability(rule.kind, provider)
     if provider.capabilities.native_services:
-        if is_split and rule.kind == "allow-app":
-            return f"{rule.app} also runs outside the cluster"
         # The node's own gateway serves the domains of a split application.
         ingress_hosts = [] if is_split else [domain.host for domain in domains if _leads_to(domain, rule)]
         if rule.kind == "restrict-sources" and ingress_hosts:

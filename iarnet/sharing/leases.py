@@ -145,7 +145,7 @@ class LeaseService:
         return None if instance.finished_at and instance.finished_at < entry.preemption.time else entry.preemption
 
     async def activate(self, lease_id: str, epoch: int) -> None:
-        """Record that an instance of a lease exists."""
+        """Record that an instance of a lease exists, or a listener that another application uses."""
         async with self._lock(lease_id):
             lease = await self._store.peer_leases.find(lease_id)
             if lease and lease.is_open and (lease.state == "reserved" or lease.epoch < epoch):

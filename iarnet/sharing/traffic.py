@@ -161,6 +161,8 @@ class BorrowedGateways:
             message, where = (text.replace(name, lease.app) for text in (error.message, error.where))
             raise GatewayRefused(message, where=where, hint=error.hint) from error
         await self._leases.accounting.claim_host_ports(lease, _PORT_HOLDER, _list_host_ports(traffic))
+        if traffic.links:  # other apps depend on the listeners, so they must outlast a reservation
+            await self._leases.activate(lease.id, lease.epoch)
         return ConfigureResponse()
 
     async def _admit(

@@ -16,6 +16,8 @@ from iarnet.errors import (
 )
 from iarnet.models.app_traffic import restrict_services
 from iarnet.models.domains import Domain
+from iarnet.models.firewall import FirewallRule, select_rules
+from iarnet.models.gateway_pod import assign_listener_ports, needs_gateway_pod
 from iarnet.models.instance import Instance, InstanceSpec
 from iarnet.models.traffic import (
     PENDING_ADDRESS,
@@ -290,7 +292,8 @@ class KubernetesGateway:
         if services or specs:
             await ensure_namespace(self._cluster, app)
             manifests += builder.build_network_policies(s for s in services if s.host_port or s in routed.values())
-            manifests += builder.build_firewall_policies(rules, await self._store.firewall.list_rules(source_app=app))
+            grants = await self._store.firewall.list_rules(source_app=app)
+            manifests += builder.build_firewall_policies(rules, grants, await self._map_gateway_ports(*rules, *grants))
         kept = [] if services or specs else await self._list_parked_load_balancers(app, objects)
         await objects.delete_obsolete(
             app, [*manifests, *kept, *(each for pair in ingresses.values() for each in pair)]
@@ -389,6 +392,17 @@ class KubernetesGateway:
         address = await find_node_address(self._cluster) if self._can_read_nodes else ""
         self._can_read_nodes = bool(address)
         return address
+
+    async def _map_gateway_ports(self, *rules: FirewallRule) -> dict[FirewallRule, list[tuple[int, str]]]:
+        """Return the ports and transports at which the gateway pod of each `allow-app` rule serves its subject."""
+        found = {}
+        for rule in select_rules(rules, "allow-app"):
+            if needs_gateway_pod(traffic := await self._store.traffic.get_app_traffic(rule.app, self._provider_id)):
+                ports = assign_listener_ports(traffic.services)
+                # A policy without ports would open all of them.
+                if covered := [s for s in traffic.services if rule.covers(s.component, s.port)]:
+                    found[rule] = [(ports[service.name], service.transport) for service in covered]
+        return found
 
     async def _list_services(self, app: str) -> list[Service]:
         return await self._store.traffic.list_services(app, self._provider_id)

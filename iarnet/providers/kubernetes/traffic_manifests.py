@@ -117,12 +117,18 @@ class TrafficManifests:
             policies.append(self._build_policy(self.name_public_service(component), component, ingress=rules))
         return policies
 
-    def build_firewall_policies(self, rules: Sequence[FirewallRule], grants: Sequence[FirewallRule]) -> list[Object]:
+    def build_firewall_policies(
+        self,
+        rules: Sequence[FirewallRule],
+        grants: Sequence[FirewallRule],
+        gateway_ports: Mapping[FirewallRule, Sequence[tuple[int, str]]] = {},
+    ) -> list[Object]:
         """Build the policies for the `allow-app` and `deny-egress` rules.
 
         Args:
             rules: The application's rules.
             grants: The `allow-app` rules of other applications whose source it is.
+            gateway_ports: The ports and transports of the gateway pod for each of these whose application has one.
         """
         policies = [
             self._build_policy(
@@ -134,6 +140,12 @@ class TrafficManifests:
             )
             for rule in select_rules(rules, "allow-app")
         ]
+        for rule in (rule for rule in rules if rule in gateway_ports):
+            ports = [_build_policy_port(*each) for each in gateway_ports[rule]]
+            ingress = [{"from": [self._select_pods(rule.source_app or "")], "ports": ports}]
+            name = self._names.app_object(self._app, "firewall", "gateway", rule.id)
+            policies.append(policy := self._build_policy(name, "", ingress=ingress))
+            policy["spec"]["podSelector"] = {"matchLabels": self._names.gateway_selector(self._app)}
         if select_rules(rules, "deny-egress"):
             egress = [
                 {"to": [self._select_pods(self._app)]},
@@ -144,6 +156,14 @@ class TrafficManifests:
                         "ports": _list_policy_ports(each.port),
                     }
                     for each in grants
+                ),
+                *(
+                    {
+                        "to": [self._select_gateway_pod(each.app)],
+                        "ports": [_build_policy_port(*port) for port in gateway_ports[each]],
+                    }
+                    for each in grants
+                    if each in gateway_ports
                 ),
             ]
             policy = self._build_policy(self._names.app_object(self._app, "egress"), "", egress=egress)
@@ -215,6 +235,9 @@ class TrafficManifests:
             "namespaceSelector": {"matchLabels": {_NAMESPACE_NAME_LABEL: self._names.namespace(app)}},
             "podSelector": {"matchLabels": self._names.selector(app, component)},
         }
+
+    def _select_gateway_pod(self, app: str) -> Object:
+        return self._select_pods(app) | {"podSelector": {"matchLabels": self._names.gateway_selector(app)}}
 
     def _build(self, kind: Kind, name: str, component: str, **body: object) -> Object:
         labels = self._names.labels(self._app, component) | {TRAFFIC_LABEL: self._provider_id}
