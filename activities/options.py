@@ -93,6 +93,8 @@ RECONCILE_OPTIONS = _options(600, _MAX_CRASHES)
 ADOPT_OPTIONS = _options(600, _MAX_CRASHES)
 PLUGIN_OPTIONS = _options(1800, _MAX_CRASHES)
 RESTART_OPTIONS = _options(1800, _MAX_CRASHES)
+COPY_DATA_OPTIONS = _options(86400, _MAX_CRASHES)
+SWITCH_PASSWORD_OPTIONS = _options(300, _MAX_CRASHES)
 # A certificate authority may take minutes to validate.
 ISSUE_CERTIFICATE_OPTIONS = _options(600, _MAX_CRASHES)
 # Watches retry indefinitely until a worker is available.

@@ -17,6 +17,8 @@ from activities.prepare.network_plan import NetworkingRequest, NetworkPlan, Netw
 from activities.prepare.placement import PlacementResult, RevisionPlacer, find_image_architectures
 from activities.prepare.revisions import RevisionResolver, TargetRevision
 from activities.prepare.snapshot import AppStateSnapshot, load_app_snapshot
+from iarnet.bindings.revisions import describe_unmatched_bindings
+from iarnet.bindings.status import find_volume_provider
 from iarnet.errors import (
     AlreadyExists,
     IarnetError,
@@ -278,6 +280,7 @@ class PlanningActivities:
                 *runtime_detected_value_notes(request.observed),
                 *rollback_override_notes(revision.number, target.deferred_overrides),
                 *rotated_secret_notes(snapshot.previous, revision),
+                *describe_unmatched_bindings(revision),
                 *privilege_notes(revision.components),
                 *describe_clamped_values(revision.components),
                 *unenforced_storage_notes(revision.components),
@@ -317,7 +320,9 @@ class PlanningActivities:
         architectures = await find_image_architectures(self._images, revision, candidates)
         constraints = [component.placement for component in revision.components if component.placement]
         context = await self._contexts.load_for_app(revision.app, constraints)
-        return RevisionPlacer(request, revision, snapshot, candidates, architectures, context)
+        mounted = [each.binding.resource for each in revision.bindings if each.binding.mount]
+        locations = {name: id for name in mounted if (id := await find_volume_provider(self._store, name))}
+        return RevisionPlacer(request, revision, snapshot, candidates, architectures, context, locations)
 
     async def _require_pools(self, revision: Revision) -> None:
         if required := {c.name: c.placement.pool for c in revision.components if c.placement and c.placement.pool}:

@@ -21,6 +21,7 @@ from temporalio.client import Client, Interceptor, WorkflowExecution
 from activities.adoption import AdoptionActivities
 from activities.analysis import AnalysisActivities
 from activities.batch import BatchActivities
+from activities.bindings import BindingActivities
 from activities.builds import BuildActivities
 from activities.certificates import CertificateActivities, ensure_certificate_watch
 from activities.deployments import DeploymentRecordActivities
@@ -663,6 +664,7 @@ def _create_activities(
     record_activities = DeploymentRecordActivities(
         store, node_selector, "localhost", utc_now, notify_domain_removed, gateway
     )
+    binding_activities = BindingActivities(store, secrets, providers, adapters.resource_catalog, utc_now)
     selection_activities = NodeSelectionActivities(node_selector)
     reconcile_activities = ReconcileActivities(
         store,
@@ -705,6 +707,14 @@ def _create_activities(
             watch_activities.signal_health_watch,
             watch_activities.get_home_node,
             watch_activities.list_provider_apps,
+            binding_activities.add_binding,
+            binding_activities.check_unbinding,
+            binding_activities.update_binding,
+            binding_activities.plan_binding_change,
+            binding_activities.generate_password,
+            binding_activities.finish_password_change,
+            binding_activities.list_password_users,
+            binding_activities.plan_password_restart,
             certificate_activities.get_certificate_status,
             certificate_activities.set_domain_error,
             certificate_activities.delete_certificate_keys,
@@ -716,6 +726,8 @@ def _create_activities(
         node_local=[
             source_activities.import_source,
             source_activities.delete_source,
+            binding_activities.copy_binding_data,
+            binding_activities.switch_password,
             analysis_activities.analyze_source,
             planning_activities.select_providers,
             instance_activities.serve_app,

@@ -2,7 +2,10 @@
 
 from workflows.adopt_app import AdoptApp
 from workflows.analyze_app import AnalyzeApp
+from workflows.bind_resource import BindResource
 from workflows.certificate_watch import CertificateWatch
+from workflows.change_password import ChangePassword
+from workflows.copy_data import CopyData
 from workflows.delete_app import DeleteApp
 from workflows.delete_resource import DeleteResource
 from workflows.deploy_app import DeployApp
@@ -16,10 +19,12 @@ from workflows.move_components import MoveComponents
 from workflows.plan_change import PlanChange
 from workflows.provider_watch import ProviderWatch
 from workflows.reconcile import Reconcile
+from workflows.rotate_credentials import RotateCredentials
 from workflows.run_task import RunTask
 from workflows.select_providers import SelectProviders
 from workflows.stop_app import StopApp
 from workflows.swarm_group import SwarmGroup
+from workflows.unbind_resource import UnbindResource
 
 WORKFLOWS = (
     ImportApp,
@@ -33,6 +38,11 @@ WORKFLOWS = (
     DeployResource,
     DeleteResource,
     AdoptApp,
+    BindResource,
+    UnbindResource,
+    CopyData,
+    RotateCredentials,
+    ChangePassword,
     HealthWatch,
     ProviderWatch,
     CertificateWatch,

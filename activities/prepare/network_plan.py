@@ -24,6 +24,7 @@ from iarnet.models.placement import Placement
 from iarnet.models.plan import WARNING_PREFIX, KeptInstance, Operation
 from iarnet.models.provider import NetworkingKind, ProviderCapabilities
 from iarnet.models.traffic import PENDING_PUBLIC_HOST
+from iarnet.planning.bindings import GetServiceHost, insert_addresses, map_addresses
 from iarnet.planning.desired_state import build_instance_specs
 from iarnet.planning.firewall import build_obstacle_error, find_rule_obstacle, unmatched_rule_notes
 from iarnet.planning.gateway_ports import (
@@ -124,11 +125,12 @@ class NetworkingRequest:
         component: Component,
         host_ports: HostPortsByProvider,
         served: Mapping[str, int],
+        get_service_host: GetServiceHost | None = None,
     ) -> list[InstanceSpec]:
         """Build the specs of the component's replicas on one provider, as `build_instance_specs` does.
 
         A gateway binds the host ports of a served component, so its specs use them only for public URLs, which name
-        the entry provider.
+        the entry provider. In a cluster, `get_service_host` locates the bound resources.
         """
         entry = self.entry_providers.get(component.name, provider_id) if component.name in served else provider_id
         info = self.snapshot.states[entry].info
@@ -140,6 +142,8 @@ class NetworkingRequest:
         specs = build_instance_specs(
             self.revision, component, host_ports[entry], self.owner, self.epoch, served, self.public_urls, host
         )
+        addresses = map_addresses(self.revision, get_service_host)
+        specs = [insert_addresses(spec, addresses) for spec in specs]
         if component.singleton and self.snapshot.states[provider_id].info.capabilities.self_healing:
             specs = [spec.model_copy(update={"singleton": True}) for spec in specs]
         return [spec for spec in specs if self.placement.get_provider_id(spec.component, spec.replica) == provider_id]
@@ -498,8 +502,12 @@ class NativeNetworking:
         stale, warnings = self._check_names(request, provider_id, served, running)
         is_shared = request.get_capabilities(provider_id).host_port_range is not None
         imported = frozenset({c.name for c in (*placed, *remote)} - local)
+
+        def get_host(app: str, component: str) -> str:
+            return require_native_services(self._providers.get(provider_id)).get_service_host(app, component)
+
         return ProviderNetworkPlan(
-            specs=tuple(spec for c in placed for spec in request.build_specs(provider_id, c, host_ports, served)),
+            specs=tuple(s for c in placed for s in request.build_specs(provider_id, c, host_ports, served, get_host)),
             ports=GatewayPortsDiff(before, after, imported=imported, shares_host_ports=is_shared),
             notes=tuple(warnings),
             stale_components=stale,

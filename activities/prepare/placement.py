@@ -17,6 +17,7 @@ from iarnet.models.workflow_io import ChangeRequest
 from iarnet.placement.affinity import add_workloads, list_component_names
 from iarnet.placement.devices import release_instance_devices
 from iarnet.placement.scheduler import list_unspread_demands, place_components, require_tunnels_for_spreading
+from iarnet.planning.bindings import constrain_demand
 from iarnet.planning.data_location import find_data_locations, group_by_shared_volumes, pin_demand_to_data
 from iarnet.planning.dependency_graph import dependency_closure
 from iarnet.planning.failover import WaitingComponent, find_waiting_components, is_finished_job
@@ -51,6 +52,7 @@ class RevisionPlacer:
     """Places one revision for one request on some of the `candidates`.
 
     `architectures` is the result of `find_image_architectures`. `context` lacks the application's own instances.
+    `mount_locations` has the ID of the provider of each resource that the revision mounts.
     """
 
     def __init__(
@@ -61,7 +63,9 @@ class RevisionPlacer:
         candidates: Sequence[ProviderState],
         architectures: Mapping[str, tuple[str, ...]],
         context: PlacementContext = PlacementContext(),
+        mount_locations: Mapping[str, str] = {},
     ) -> None:
+        self._mount_locations = mount_locations
         self._context = context
         self._pins: Mapping[str, str] = {}
         self._architectures = architectures
@@ -210,9 +214,11 @@ class RevisionPlacer:
                 update={"constraints": demand.constraints.model_copy(update={"providers": ids})}
             )
         if target := self._pins.get(component.name):
-            return demand.model_copy(update={"pinned": target, "pinned_because": "a move was requested"})
+            demand = demand.model_copy(update={"pinned": target, "pinned_because": "a move was requested"})
+            return constrain_demand(demand, self._revision, self._mount_locations)
         locations = find_data_locations(component, snapshot.volumes, snapshot.actual, self._usable)
-        return pin_demand_to_data(demand, {n: r for n, r in locations.items() if r.provider_id in self._usable})
+        demand = pin_demand_to_data(demand, {n: r for n, r in locations.items() if r.provider_id in self._usable})
+        return constrain_demand(demand, self._revision, self._mount_locations)
 
     def _list_architectures(self, component: Component) -> tuple[str, ...]:
         """Return the architectures of a component's image; none if unknown."""

@@ -7,6 +7,7 @@ from activities.prepare.volumes import VolumeResolver
 from iarnet.analysis_service.base import Analyzer
 from iarnet.analysis_service.cache import analyze_and_store, find_analysis
 from iarnet.analysis_service.removals import check_removals
+from iarnet.bindings.revisions import apply_bindings, has_bindings, require_complete_deployment
 from iarnet.errors import MissingVariable, NotFound, NothingToRun, WrongPort
 from iarnet.models.activity_io import PrepareChangeInput
 from iarnet.models.analysis import PLAN_NOTE_WARNINGS, Analysis, AnalysisWarning
@@ -42,6 +43,8 @@ OverrideApplier = Callable[[Analysis, AppOverrides, str], Analysis]
 
 _STARTING_CAUSES = ("start", "scale", "configure", "retry")
 """Causes with which a user starts the revision that ran last."""
+_RESTORING_CAUSES = ("heal", "recover", "migrate")
+"""Causes that restore a revision as it is. All others give it the application's current bindings."""
 
 
 @dataclass(frozen=True)
@@ -151,7 +154,7 @@ class RevisionResolver:
         if request.revision is not None and request.cause in _STARTING_CAUSES:
             request = with_pending_overrides(request, app.settings)
             prepare = prepare.model_copy(update={"request": request})
-        if request.revision is not None and (prepare.compensation or not (request.settings or request.secrets)):
+        if request.revision is not None and await self._is_unchanged(app, prepare, request.revision):
             revision = await self._load(app, request.revision)
             if is_new := await self._has_unreachable_instances(revision):
                 revision = await self._renumber(revision)
@@ -184,6 +187,15 @@ class RevisionResolver:
         builds = await self._build_requests(app, revision)
         return TargetRevision(
             revision, builds, is_new=is_new, has_overrides=True, generated_secrets=generated, notes=notes
+        )
+
+    async def _is_unchanged(self, app: App, prepare: PrepareChangeInput, number: int) -> bool:
+        """Check whether a request deploys a stored revision as it is, rather than a copy with other inputs."""
+        request = prepare.request
+        if prepare.compensation or request.settings or request.secrets:
+            return prepare.compensation
+        return request.cause in _RESTORING_CAUSES or has_bindings(
+            await self._load(app, number), await self._store.resource_bindings.list_bindings(app.name)
         )
 
     async def _prepare_restart(self, target: TargetRevision, names: Collection[str]) -> TargetRevision:
@@ -235,6 +247,7 @@ class RevisionResolver:
             return await self._with_overrides(app, await self._load(app, request.revision), request)
         new = await self._build_revision(app, prepare.commit, overrides, running)
         if request.components:
+            require_complete_deployment(new, running or new)
             selected = dependency_closure(request.components, [c.name for c in new.components], new.edges)
             new = build_partial_revision(new, selected, await self._deployed_part(app, running or new))
         return new
@@ -255,6 +268,7 @@ class RevisionResolver:
         )
         if not old.skipped_components:
             return new
+        require_complete_deployment(new, old)
         resized = _filter_overrides(
             merge_overrides(AppOverrides(), request), lambda name: name in old.skipped_components
         )
@@ -337,6 +351,7 @@ class RevisionResolver:
             settings=overrides,
             created_at=self._clock(),
         )
+        revision = apply_bindings(revision, await self._store.resource_bindings.list_bindings(app.name))
         return await self._volumes.assign_keys(revision, previous)
 
     async def _load_analysis(self, app: App, commit: str, overrides: AppOverrides) -> tuple[SourceSnapshot, Analysis]:
@@ -382,8 +397,9 @@ class RevisionResolver:
         }
 
     async def _ensure_secrets(self, revision: Revision) -> tuple[str, ...]:
-        """Generate the missing secrets that the analysis names, and return their names. The user's must exist."""
-        user_provided = set(revision.settings.secrets.values())
+        """Generate the missing secrets that the analysis names, and return their names. All others must exist."""
+        bound = (variable.secret for each in revision.bindings for variable in each.binding.env if variable.secret)
+        user_provided = {*revision.settings.secrets.values(), *bound}
         referenced = {name for component in revision.components for name in component.secret_names}
         for name in sorted(referenced & user_provided):
             await self._secrets.get(name)

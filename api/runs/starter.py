@@ -143,6 +143,16 @@ class WorkflowStarter:
             return False
         return True
 
+    async def start_exclusive(self, kind: str, request: Any, workflow_id: str) -> RunAccepted:
+        """Start a workflow whose ID has the form `VERB.APP`. Raises `ChangeInProgress` if that ID is in use."""
+        verb, app = workflow_id.split(".")
+        try:
+            return await self._start(kind, request, workflow_id, app, "configure", f"{verb} {app}")
+        except WorkflowAlreadyStartedError as error:
+            run = self._accepted(workflow_id, error.run_id or "")
+            message, hint = f"The workflow {workflow_id} is still running.", f"Wait for it ({run.url or run.follow})."
+            raise ChangeInProgress(message, where=f"{workflow_id}/{run.run_id}", hint=hint) from None
+
     async def reconcile(self, request: ReconcileRequest) -> RunAccepted:
         """Start a `Reconcile` workflow for one provider."""
         handle = await self.client.start_workflow(

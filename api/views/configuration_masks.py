@@ -24,9 +24,10 @@ _VISIBLE_CHANGES = _VISIBLE_COMPONENT_FIELDS | {"", "commit", "subdir", "depends
 
 
 def mask_revision(revision: _Revision) -> _Revision:
-    """Return a revision without its overrides, its secrets, and the hidden fields of its components."""
+    """Return a revision without its overrides, secrets and bindings, and the hidden fields of its components."""
     components = tuple(map(_mask_component, revision.components))
-    return revision.model_copy(update={"components": components, "settings": AppOverrides(), "secret_versions": {}})
+    hidden = {"settings": AppOverrides(), "secret_versions": {}, "bindings": ()}
+    return revision.model_copy(update={"components": components, **hidden})
 
 
 def mask_analysis(analysis: Analysis) -> Analysis:

@@ -8,6 +8,7 @@ from iarnet.cli.commands import (
     app_details,
     apps,
     audit,
+    bindings,
     ca,
     changes,
     claims,
@@ -285,6 +286,10 @@ COMMANDS: dict[str, Command] = {
             "register": resources.register_resource,
             "update": resources.update_resource,
             "rm": resources.delete_resource,
+            "bind": bindings.bind_resource,
+            "unbind": bindings.unbind_resource,
+            "bindings": bindings.list_bindings,
+            "rotate": bindings.rotate_credentials,
         },
     ),
     "scheduler": Group(

@@ -156,7 +156,7 @@ class FirewallController:
                 task.cancel()
 
     async def _open_path(self, rule: FirewallRule, provider: Provider) -> None:
-        """Apply an `allow-app` rule on a provider of its source. It has no effect while its application is stopped."""
+        """Apply an `allow-app` rule on a provider of its source. It has no effect while its target is stopped."""
         info = provider.info
         if self._clients:
             await self._clients.await_services(rule.app, info)

@@ -101,7 +101,9 @@ class AppFirewall:
     def _find_address(self, rule: FirewallRule) -> str | None:
         confirmed = (state.addresses.get(rule.id) for id, state in self.states.items() if id in self.layout.hosts)
         ids = self.layout.list_providers(rule) or self.layout.hosts
-        is_in_cluster = any(id in self.providers and self.providers[id].info.capabilities.native_services for id in ids)
+        is_in_cluster = any(
+            id in self.providers and self.providers[id].info.capabilities.native_services for id in ids
+        )
         expected = f"{GATEWAY_HOST}:{rule.access_port}" if rule.access_port and not is_in_cluster else None
         return next(filter(None, confirmed), expected)
 

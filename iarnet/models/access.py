@@ -62,10 +62,12 @@ Action = Literal[
     "quota.read",
     "registry.manage",
     "registry.read",
+    "resource.bind",
     "resource.configure",
     "resource.create",
     "resource.delete",
     "resource.read",
+    "resource.rotate",
     "role.read",
     "run.read",
     "run.replay",
@@ -113,6 +115,8 @@ administrators.
 `node.read_logs` shows the node's own log, which mentions every application and task. It is meant for administrators.
 
 `account.read` and `account.manage` concern the caller's own password and API tokens. A user has them without a role.
+
+`resource.bind` gives an application a resource's credentials. `binding.*` concerns role bindings.
 
 `user.manage` resets any password, so it includes every action that any user may perform.
 
@@ -194,10 +198,12 @@ ACTION_RULES: dict[Action, ActionRule] = {
     "quota.read": ActionRule("project", "viewer"),
     "registry.manage": ActionRule("project", "operator"),
     "registry.read": ActionRule("project", "deployer"),
+    "resource.bind": ActionRule("project", "deployer"),
     "resource.configure": ActionRule("project", "deployer"),
     "resource.create": ActionRule("project", "deployer"),
     "resource.delete": ActionRule("project", "operator"),
     "resource.read": ActionRule("project", "viewer"),
+    "resource.rotate": ActionRule("project", "operator"),
     "role.read": ActionRule("node", "member"),
     "run.read": ActionRule("project", "viewer"),
     "run.replay": ActionRule("project", "operator"),

@@ -9,6 +9,7 @@ from iarnet.models.base import AppName, Timestamp, Value
 from iarnet.models.component import Component
 from iarnet.models.edge import Edge
 from iarnet.models.project import DEFAULT_PROJECT
+from iarnet.models.resource_binding import AppliedBinding, ResourceBinding
 from iarnet.models.source import GitSource
 
 AppStatus = Literal["idle", "deploying", "running", "degraded", "stopping", "stopped", "failed", "deleting"]
@@ -57,7 +58,8 @@ class Revision(Value):
     `tree`. `skipped_components` maps each component that a partial deployment left out to the tree it is still built
     from; an empty value means that the component is not deployed. `secret_versions` maps each component that uses
     secrets to their versions by name, so rotating a secret leads to a new revision. `copy_of` is the number of the
-    original revision if a restart or a migration created this one only to get new instance names.
+    original revision if a restart or a migration created this one only to get new instance names. `bindings` are
+    the resources that are bound to it; their variables are already part of `components`.
     """
 
     app: AppName
@@ -71,12 +73,17 @@ class Revision(Value):
     settings: AppOverrides = AppOverrides()
     skipped_components: dict[str, str] = {}
     secret_versions: dict[str, dict[str, str]] = {}
+    bindings: tuple[AppliedBinding, ...] = ()
     copy_of: int | None = None
     created_at: Timestamp
 
     def get_tree(self, component: str) -> str:
         """Return the Git tree that a component is built from."""
         return self.skipped_components.get(component, self.tree)
+
+    def list_bindings(self, component: str) -> list[ResourceBinding]:
+        """Return the bindings that apply to a component."""
+        return [each.binding for each in self.bindings if component in each.components]
 
     def get_component(self, name: str) -> Component | None:
         """Return the component with this name, or None."""

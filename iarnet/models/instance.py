@@ -5,7 +5,7 @@ from typing import Literal, NamedTuple
 from pydantic import Field
 
 from iarnet.models.base import AppName, ComponentName, Timestamp, Value
-from iarnet.models.component import ComponentKind, EnvVar, HealthCheck, ImageVolumes, Volume
+from iarnet.models.component import ComponentKind, EnvVar, HealthCheck, ImageVolumes, SharedMount, Volume
 from iarnet.models.container import ContainerFile, ContainerOptions, HostName
 from iarnet.models.devices import MAX_PROBLEM_LENGTH, DeviceGrants, DeviceNeeds
 from iarnet.models.hashing import compute_hash
@@ -42,7 +42,7 @@ class InstanceSpec(Value):
     which it quotes more than `max_price`. `devices` are those that the ledger has granted; the owner of a peer's
     provider replaces them with its own choice for `device_needs`.
     `priority`, `preemptible` and `is_claim` are those of a task, for the ledger of a peer. `project` selects the
-    registry credential, and the network of a task.
+    registry credential, and the network of a task. `mounts` are the volumes of bound resources.
     """
 
     name: str = Field(pattern=r"^[a-z0-9][a-z0-9-]{0,120}$")
@@ -60,6 +60,7 @@ class InstanceSpec(Value):
     ports: tuple[PortBinding, ...] = ()
     volumes: tuple[Volume, ...] = ()
     image_volumes: ImageVolumes = ImageVolumes()
+    mounts: tuple[SharedMount, ...] = ()
     resources: Resources = Resources()
     device_needs: DeviceNeeds = DeviceNeeds()
     devices: DeviceGrants = ()

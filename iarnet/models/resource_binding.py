@@ -4,7 +4,7 @@ from typing import Annotated, Literal, Self
 
 from pydantic import Field, StringConstraints, model_validator
 
-from iarnet.errors import NotFound
+from iarnet.errors import Conflict, NotFound
 from iarnet.models.base import AppName, ComponentName, StrictBoolean, Timestamp, Value, WorkflowRequest
 from iarnet.models.component import EnvVar, SharedMount
 from iarnet.models.container import ContainerPath
@@ -50,6 +50,7 @@ class ResourceBinding(BindingOptions):
 
     Attributes:
         env: The resource's variables, without the prefix. See `format_address_placeholder` for its address.
+        password_secret: The stored name of the resource's password, if it has one.
         port: The resource's port, if it is reached through a firewall rule.
         access_port: That rule's port at the gateway. The store assigns it.
         mount: The resource's volume, if components mount it.
@@ -59,6 +60,7 @@ class ResourceBinding(BindingOptions):
     app: AppName
     phase: BindingPhase = "bound"
     env: tuple[EnvVar, ...] = ()
+    password_secret: str | None = None
     port: int | None = None
     access_port: int | None = None
     mount: SharedMount | None = None
@@ -66,8 +68,17 @@ class ResourceBinding(BindingOptions):
     created_at: Timestamp
     created_by: str
 
-    def find_conflict(self, other: "ResourceBinding") -> str:
-        """Return why this binding cannot be added while the resource has `other`, or ""."""
+    def list_variables(self) -> list[EnvVar]:
+        """Return the variables under the names that components get."""
+        return [variable.model_copy(update={"name": self.prefix + variable.name}) for variable in self.env]
+
+    def require_compatible(self, other: "ResourceBinding") -> None:
+        """Raise `Conflict` if this binding cannot be added while its resource has `other`."""
+        if reason := self._find_conflict(other):
+            hint = f"Bind another resource, or run `iarnet resources unbind {self.resource} {other.app}`."
+            raise Conflict(f"{self.resource} is bound to {other.app}, and {reason}.", where=self.resource, hint=hint)
+
+    def _find_conflict(self, other: "ResourceBinding") -> str:
         if self.phase == "copying":
             return "a copy would replace the data that it uses"
         if other.phase == "copying":
@@ -77,10 +88,18 @@ class ResourceBinding(BindingOptions):
         return ""
 
 
+class AppliedBinding(Value):
+    """A binding as a revision has it, and the components that it applies to."""
+
+    binding: ResourceBinding
+    components: tuple[ComponentName, ...] = ()
+
+
 class BindRequest(BindingOptions, WorkflowRequest):
-    """Input of `BindResource`."""
+    """Input of `BindResource`. `may_add_capabilities` is passed on to the application's changes."""
 
     app: AppName
+    may_add_capabilities: bool = True
 
 
 class UnbindRequest(WorkflowRequest):
@@ -89,6 +108,30 @@ class UnbindRequest(WorkflowRequest):
     app: AppName
     resource: AppName
     restore_replaced: bool = False
+    may_add_capabilities: bool = True
+
+
+class BindInput(Value):
+    """Input of the activity that stores a binding. `time` makes a repeated call store the same one."""
+
+    request: BindRequest
+    actor: str
+    time: Timestamp
+
+
+class BindingUpdate(Value):
+    """A binding's next phase. None deletes it."""
+
+    app: AppName
+    resource: AppName
+    phase: BindingPhase | None
+
+
+class CopyRequest(WorkflowRequest):
+    """Input of `CopyData`, which serves the binding of `resource` to `app` while that is in the phase `copying`."""
+
+    app: AppName
+    resource: AppName
 
 
 class BindingResult(Value):
@@ -101,8 +144,15 @@ class BindingResult(Value):
 
 
 class RotateRequest(WorkflowRequest):
-    """Input of `RotateCredentials`."""
+    """Input of `RotateCredentials` and `ChangePassword`."""
 
+    resource: AppName
+
+
+class RestartQuery(Value):
+    """An application that may run with an earlier password of a resource."""
+
+    app: AppName
     resource: AppName
 
 

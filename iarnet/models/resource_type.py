@@ -93,10 +93,14 @@ class Setting(Value):
 
 
 class BindingMount(Value):
-    """A volume of the resource that bound components mount. `path` is the default mount point."""
+    """A volume of the resource that bound components mount. `path` is the default mount point.
+
+    An `exclusive` volume has either one instance that writes, or any number that only read.
+    """
 
     volume: ComponentName
     path: ContainerPath
+    exclusive: bool = False
 
 
 class BindingTemplate(Value):

@@ -200,6 +200,7 @@ def build_instance_specs(
             ports=_bindings(component, own_ports if replica == 0 else {}),
             volumes=component.volumes,
             image_volumes=component.image_volumes,
+            mounts=tuple(each.mount for each in revision.list_bindings(component.name) if each.mount),
             resources=component.resources,
             max_price=component.placement.max_price if component.placement else None,
             health=clamp_health_check(component.health),

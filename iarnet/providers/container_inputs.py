@@ -28,7 +28,8 @@ def list_volume_mounts(spec: InstanceSpec, image_paths: Iterable[str]) -> list[V
     A mount at a parent directory does not count, because the engine would put an anonymous volume on top of it.
     """
     declared = [VolumeMount(build_volume_key(spec.component, v), v.path, v.read_only) for v in spec.volumes]
-    mounted = {normalize_path(path) for path in (*(v.path for v in spec.volumes), *spec.container.tmpfs)}
+    paths = (*(v.path for v in spec.volumes), *(m.path for m in spec.mounts), *spec.container.tmpfs)
+    mounted = {normalize_path(path) for path in paths}
     images = {normalize_path(path): spec.image for path in spec.container.code_volumes}
     owner = spec.image_volumes.owner or spec.component
     inherited = {normalize_path(path): key for path, key in spec.image_volumes.keys.items() if spec.replica == 0}

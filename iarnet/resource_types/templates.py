@@ -81,7 +81,7 @@ def render_binding_env(
     settings: Mapping[str, object],
     *,
     host: str = "",
-    port: int | None = None,
+    port: int | str | None = None,
     path: str | None = None,
     password: str = "{secret}",
 ) -> dict[str, str]:

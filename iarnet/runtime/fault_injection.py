@@ -93,6 +93,9 @@ FAULT_POINTS = MappingProxyType(
         "move.verified": "copy verified, not switched",
         "move.switched": "data switched to the target, components not started",
         "move.cleaned": "helpers removed, move not finished",
+        # Binding a resource, and rotating its password.
+        "binding.copied": "data copied to the resource, clients still stopped",
+        "binding.password_set": "the server has the next password, the secret has the previous one",
         # Issuing certificates.
         "key.stored": "private key stored, certificate not stored",
         "certificate.recorded": "certificate stored but not served by the gateway",

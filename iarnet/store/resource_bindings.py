@@ -72,9 +72,7 @@ def _add(connection: Connection, binding: ResourceBinding) -> ResourceBinding:
         hint = f"To change the binding, first run `iarnet resources unbind {name} {app}`."
         raise AlreadyExists(f"{name} is already bound to {app}.", where=name, hint=hint)
     for other in others:
-        if reason := binding.find_conflict(other):
-            hint = f"Bind another resource, or run `iarnet resources unbind {name} {other.app}`."
-            raise Conflict(f"{name} is bound to {other.app}, and {reason}.", where=name, hint=hint)
+        binding.require_compatible(other)
     if binding.port:
         rule = add_rule(connection, _build_rule(binding), replace=True)
         binding = binding.model_copy(update={"access_port": rule.access_port})

@@ -276,7 +276,10 @@ def test_only_the_allowed_application_reaches_a_port(sites: Sites, tmp_path: Pat
     assert not can_fetch(engine, source, "client", address)
     if provider == "local-docker":
         hub.ok("deploy", other, "--set=client.placement.provider=box")
-        assert "runs there, but" in hub.cli("firewall", "allow", target, "web", "--from", other).err
+        hub.cli("firewall", "allow", target, "web", "--from", other)  # it may still be pending
+        (rule,) = hub.ok("firewall", "ls", target, "--json").json["rules"]
+        until(lambda: can_fetch(sites.box, other, "client", rule["address"]), "the tunnel leads to the target")
+        until(lambda: hub.api("GET", f"/api/v1/apps/{target}").json()["status"] == "running", "its change has ended")
     for app in (target, source, other):
         hub.ok("delete", app, "--yes")
 

@@ -60,6 +60,18 @@ components:
     secrets: {{TOKEN: web/token}}
     needs: [data]
 """
+CACHED_APP = """
+components:
+  cache: {kind: cache, image: redis:7, ports: [6379/tcp]}
+  client:
+    kind: worker
+    image: busybox:stable
+    command: sh -c 'test -z "$BAD_REDIS_URL" && touch /tmp/up && exec sleep 3600'
+    env: {CACHE_URL: "redis://cache:6379/0"}
+    health: {command: [test, -e, /tmp/up], interval: 1s}
+    stop_grace_period: 0s
+    needs: [cache]
+"""
 
 
 @dataclass(frozen=True)
@@ -168,6 +180,7 @@ async def record(recorder: Recorder) -> None:
     await record_lease(recorder)
     await record_tasks(recorder)
     await record_claims(recorder)
+    await record_bindings(recorder)
     await record_batches(recorder)
     await record_group(recorder)
     await record_moves(recorder)
@@ -181,6 +194,25 @@ async def record_batches(recorder: Recorder) -> None:
     recorder.commit(BROKEN)
     await recorder.run("DeployApp-batch-rolled-back", "DeployApp", "change.grove", many)
     await recorder.run("DeleteApp-batch", "DeleteApp", "change.grove", {"app": "grove", "keep_data": False})
+
+
+async def record_bindings(recorder: Recorder) -> None:
+    """Replace a cache with its data, rotate the password, and take the binding back."""
+    run, save_run = recorder.run, recorder.save_run
+    recorder.source.write("iarnet.yaml", CACHED_APP).commit()
+    await asyncio.to_thread(recorder.running.ok, "deploy", recorder.source.url, "--name", "pond")
+    await asyncio.to_thread(recorder.running.ok, "resources", "create", "redis", "well")
+    binding = {"app": "pond", "resource": "well"}
+    await run("BindResource-failed", "BindResource", "bind.pond", binding | {"prefix": "BAD_"})
+    await run("CopyData-failed", "CopyData", "change.well", binding)
+    await run("BindResource-good", "BindResource", "bind.pond", binding | {"replaces": "cache", "copy_data": True})
+    await save_run("CopyData-good", "change.well")
+    await run("RotateCredentials-good", "RotateCredentials", "rotate.well", {"resource": "well"})
+    await save_run("ChangePassword-good", "change.well")
+    await run("RotateCredentials-failed", "RotateCredentials", "rotate.nobody", {"resource": "nobody"})
+    await save_run("ChangePassword-failed", "change.nobody")
+    await run("UnbindResource-failed", "UnbindResource", "bind.pond", binding)
+    await run("UnbindResource-good", "UnbindResource", "bind.pond", binding | {"restore_replaced": True})
 
 
 async def record_tasks(recorder: Recorder) -> None:

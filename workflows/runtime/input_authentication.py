@@ -49,6 +49,7 @@ SINGLE_RUN_WORKFLOWS = frozenset(
     {"ImportApp", "AnalyzeApp", "PlanChange", "SelectProviders", "DeployApp", "StopApp", "DeleteApp", "Reconcile"}
     | {"AdoptApp", "MoveComponents"}
     | {"DeployResource", "DeleteResource"}
+    | {"BindResource", "UnbindResource", "CopyData", "RotateCredentials", "ChangePassword"}
 )
 """The workflows that carry out one request. Only their first run can execute activities, so a reset has no effect."""
 
@@ -169,7 +170,7 @@ def _is_expired(argument: BoundInput, used_at: datetime) -> bool:
 
 
 def _get_authorized_run_id() -> str:
-    """Return the ID of the only run for which a worker executes this run's activities.
+    """Return the ID of the only run for which a worker executes this run's activities and child workflows.
 
     Anyone who reaches Temporal can reset a finished run. The new run and its continuations have other IDs.
     """
@@ -187,7 +188,7 @@ class _BindingOutbound(WorkflowOutboundInterceptor):
         return super().start_local_activity(input)
 
     async def start_child_workflow(self, input: StartChildWorkflowInput) -> workflow.ChildWorkflowHandle[Any, Any]:
-        input.args = bind_arguments(input.args, "child", input.workflow, workflow.info().run_id)
+        input.args = bind_arguments(input.args, "child", input.workflow, _get_authorized_run_id())
         return await super().start_child_workflow(input)
 
     def continue_as_new(self, input: ContinueAsNewInput) -> NoReturn:

@@ -57,7 +57,7 @@ def list_types(
 def show_resource(ctx: typer.Context, name: ResourceArgument) -> None:
     """Show a resource's status and settings."""
     session = get_session(ctx)
-    found = session.client.get("resources", _validate(name))
+    found = session.client.get("resources", validate_resource_name(name))
     _print_status(session, found)
     if not session.output.json:
         rows = [*found["config"].items(), ("bound to", ", ".join(found["bound_apps"]) or "nothing")]
@@ -87,7 +87,7 @@ def create_resource(
         hint = f"Run `iarnet resources register {name} URL`."
         raise InvalidInput("An external resource needs a URL.", where="TYPE", hint=hint)
     body = {
-        "id": _validate(name),
+        "id": validate_resource_name(name),
         "type": resource_type,
         "config": _parse_settings(settings),
         "placement": {"provider": provider, "region": region, "pool": pool},
@@ -114,7 +114,11 @@ def register_resource(
     It is health-checked, and never modified.
     """
     session = get_session(ctx)
-    body = {"id": _validate(name), "type": "external", "url": sys.stdin.readline().strip() if url == "-" else url}
+    body = {
+        "id": validate_resource_name(name),
+        "type": "external",
+        "url": sys.stdin.readline().strip() if url == "-" else url,
+    }
     found = session.client.post("resources", body=body)
     _print_status(session, found)
     if found["status"] != "ready":
@@ -132,7 +136,9 @@ def update_resource(
     A backup precedes a new major version.
     """
     session = get_session(ctx)
-    accepted = session.client.patch("resources", _validate(name), body={"config": _parse_settings(settings)})
+    accepted = session.client.patch(
+        "resources", validate_resource_name(name), body={"config": _parse_settings(settings)}
+    )
     _report_deployment(session, accepted, detach=detach)
 
 
@@ -150,7 +156,9 @@ def delete_resource(
     Its data is kept unless --delete-data is specified.
     """
     session = get_session(ctx)
-    confirm_action(session, f"Delete {_validate(name)}{' and all its data' if delete_data else ''}?", yes=yes)
+    confirm_action(
+        session, f"Delete {validate_resource_name(name)}{' and all its data' if delete_data else ''}?", yes=yes
+    )
     accepted = session.client.delete("resources", name, keep_data=not delete_data)
     if accepted["run"] and detach:
         return session.output.print_result(accepted, f"Deleting {name}.")
@@ -194,7 +202,8 @@ def _parse_settings(texts: list[str] | None) -> dict[str, str]:
     return parse_key_values(texts, "--set", example="memory=1Gi")
 
 
-def _validate(name: str) -> str:
+def validate_resource_name(name: str) -> str:
+    """Return a valid resource name unchanged. Raises `InvalidInput`."""
     if is_app_name(name):
         return name
     hint = "Use up to 40 lowercase letters, digits and hyphens."

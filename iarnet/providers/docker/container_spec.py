@@ -209,6 +209,12 @@ def _mounts(spec: InstanceSpec, names: DockerNames, mounts: Sequence[VolumeMount
             found.append(volume | {"Target": f"{INTERNAL_DIRECTORY}/{index}", "ReadOnly": True})
         else:
             found.append(volume | {"Target": mount.path, "ReadOnly": mount.read_only})
+    for shared in spec.mounts:
+        mounted.add(normalize_path(shared.path))
+        source = names.volume(shared.resource, *shared.key.split("/"))
+        # Otherwise the image's directory at this path would give an empty volume its files, owner and mode.
+        options = {"ReadOnly": shared.read_only, "VolumeOptions": {"NoCopy": True}}
+        found.append({"Type": "volume", "Source": source, "Target": shared.path, **options})
     return found + [
         {"Type": "volume", "Target": path} for path in directories_needing_volumes(spec) if path not in mounted
     ]

@@ -9,7 +9,8 @@ from weakref import WeakValueDictionary
 import docker
 
 from iarnet.docker_engine.client import DockerEngineClient, none_if_not_found
-from iarnet.errors import Conflict, SpecMismatch
+from iarnet.errors import Conflict, SpecMismatch, VolumeUnavailable
+from iarnet.models.component import SharedMount
 from iarnet.models.instance import InstanceSpec
 from iarnet.models.volume import build_volume_key
 from iarnet.providers.container_inputs import VolumeMount, list_volume_mounts
@@ -38,7 +39,10 @@ class DockerVolumes:
 
         Raises:
             SpecMismatch: An unmanaged volume has the same name.
+            VolumeUnavailable: The volume of a bound resource is not on this engine.
         """
+        for shared in spec.mounts:
+            await self._require_shared(shared)
         user = spec.user or (image.get("Config") or {}).get("User") or ""
         prepared = {
             build_volume_key(spec.component, volume): volume
@@ -79,6 +83,15 @@ class DockerVolumes:
             await self._engine.call(lambda c: remove_volume(c, name))
         except Conflict as e:
             raise Conflict(f"Volume {name} is in use.", hint="Remove the instances that use it first.") from e
+
+    async def _require_shared(self, mount: SharedMount) -> None:
+        """Check that a resource's volume exists, because the engine would create an empty one."""
+        component, _, short = mount.key.partition("/")
+        name = self._names.volume(mount.resource, component, short)
+        if (existing := await none_if_not_found(self._engine.query(lambda c: c.inspect_volume(name)))) is None:
+            hint = f"Check the resource with `iarnet resources show {mount.resource}`."
+            raise VolumeUnavailable(f"The volume of {mount.resource} is not on this engine.", where=name, hint=hint)
+        _require_labels(name, existing["Labels"], volume_labels(self._names.owner, mount.resource, component))
 
 
 def _create(client: docker.APIClient, name: str, labels: dict[str, str], is_seeded: bool) -> dict[str, Any]:

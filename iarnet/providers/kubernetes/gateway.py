@@ -293,7 +293,9 @@ class KubernetesGateway:
             await ensure_namespace(self._cluster, app)
             manifests += builder.build_network_policies(s for s in services if s.host_port or s in routed.values())
             grants = await self._store.firewall.list_rules(source_app=app)
-            manifests += builder.build_firewall_policies(rules, grants, await self._map_gateway_ports(*rules, *grants))
+            manifests += builder.build_firewall_policies(
+                rules, grants, await self._map_gateway_ports(*rules, *grants)
+            )
         kept = [] if services or specs else await self._list_parked_load_balancers(app, objects)
         await objects.delete_obsolete(
             app, [*manifests, *kept, *(each for pair in ingresses.values() for each in pair)]

@@ -75,6 +75,8 @@ REQUESTS: dict[str, dict[str, Any]] = {
     "GET /api/v1/volumes?app": {"app": "{app}"},
     "POST /api/deploy": {"id": "{app}"},
     "POST /api/v1/apps": {"url": "https://example.com/new.git"},
+    "POST /api/v1/apps/{app}/bindings": {"resource": "{resource}"},
+    "POST /api/v1/apps/{app}/bindings?copy_data": {"resource": "{resource}", "replaces": "db", "copy_data": True},
     "POST /api/v1/replay": {"workflow_id": "{workflow_id}"},
     "POST /api/v1/services": {"name": "new", "endpoints": ["http://1.2.3.4"]},
     "POST /api/v1/services/call": {"service": "{service}"},

@@ -1,0 +1,137 @@
+"""The `resources` commands that bind resources to applications, and rotate their credentials."""
+
+from collections.abc import Callable
+from typing import Annotated, Any
+
+import typer
+
+from iarnet.cli.arguments import (
+    AppArgument,
+    DetachOption,
+    YesOption,
+    confirm_action,
+    validate_app_name,
+    validate_component_name,
+)
+from iarnet.cli.commands.resources import ResourceArgument, validate_resource_name
+from iarnet.cli.output import colorize_status
+from iarnet.cli.progress import follow_run
+from iarnet.cli.session import CliSession, get_session
+
+
+def list_bindings(ctx: typer.Context, app: AppArgument) -> None:
+    """List the resources that are bound to an application."""
+    session = get_session(ctx)
+    found = session.client.get("apps", validate_app_name(app), "bindings")
+    if session.output.json or not found["bindings"]:
+        return session.output.print_result(found, f"No bindings. Add one with `iarnet resources bind NAME {app}`.")
+    rows = [
+        (b["resource"], colorize_status(b["state"]), ", ".join(b["components"]), _describe_effect(b), b["message"])
+        for b in found["bindings"]
+    ]
+    return session.output.print_table(("resource", "state", "components", "provides", "details"), rows)
+
+
+def bind_resource(
+    ctx: typer.Context,
+    name: ResourceArgument,
+    app: AppArgument,
+    *,
+    components: Annotated[
+        list[str] | None, typer.Option("--component", "-c", metavar="NAME", help="Only this component. Repeatable.")
+    ] = None,
+    prefix: Annotated[str, typer.Option(metavar="TEXT", help="Put this before the name of each variable.")] = "",
+    replace: Annotated[
+        str | None, typer.Option(metavar="COMPONENT", help="Use the resource in place of this database.")
+    ] = None,
+    copy_data: Annotated[
+        bool | None,
+        typer.Option(
+            "--copy-data/--no-copy-data",
+            help="Whether to replace all data in the resource with that of the replaced database.",
+            show_default=False,
+        ),
+    ] = None,
+    path: Annotated[str | None, typer.Option(metavar="DIRECTORY", help="Mount a file resource here.")] = None,
+    read_only: Annotated[bool, typer.Option("--read-only", help="Mount a file resource read-only.")] = False,
+    detach: DetachOption = False,
+) -> None:
+    """Bind a resource to an application.
+
+    Its components get the network path and the variables. A running application is deployed again.
+    """
+    session = get_session(ctx)
+    body = {
+        "resource": validate_resource_name(name),
+        "components": [validate_component_name(each) for each in components or ()],
+        "prefix": prefix,
+        "replaces": replace and validate_component_name(replace),
+        "copy_data": copy_data,
+        "path": path,
+        "read_only": read_only,
+    }
+
+    def describe(_: dict[str, Any]) -> str:
+        listed = session.client.get("apps", app, "bindings")["bindings"]
+        details = (f" It provides {_describe_effect(b)}. {b['message']}" for b in listed if b["resource"] == name)
+        return f"Bound {name} to {app}.{next(details, '')}".strip()
+
+    _report(session, session.client.post("apps", validate_app_name(app), "bindings", body=body), describe, detach)
+
+
+def unbind_resource(
+    ctx: typer.Context,
+    name: ResourceArgument,
+    app: AppArgument,
+    restore_replaced: Annotated[
+        bool, typer.Option("--restore-replaced", help="Run a replaced database again, with its old data.")
+    ] = False,
+    detach: DetachOption = False,
+) -> None:
+    """Remove a binding.
+
+    No data is deleted. A running application is deployed again.
+    """
+    session = get_session(ctx)
+    path = ("apps", validate_app_name(app), "bindings", validate_resource_name(name))
+    run = session.client.delete(*path, restore_replaced=restore_replaced)
+    _report(session, run, lambda _: f"Unbound {name} from {app}.", detach)
+
+
+def rotate_credentials(
+    ctx: typer.Context, name: ResourceArgument, yes: YesOption = False, detach: DetachOption = False
+) -> None:
+    """Give a resource a new password.
+
+    Its server restarts, and then each application that uses the password.
+    """
+    session = get_session(ctx)
+    question = f"Change the password of {validate_resource_name(name)}, and restart it and its applications?"
+    confirm_action(session, question, yes=yes)
+
+    def describe(result: dict[str, Any]) -> str:
+        restarted = f" Restarted {', '.join(result['restarted'])}." if result.get("restarted") else ""
+        return f"Changed the password of {name}.{restarted}"
+
+    _report(session, session.client.post("resources", name, "rotate"), describe, detach)
+
+
+def _report(
+    session: CliSession, run: dict[str, Any], describe: Callable[[dict[str, Any]], str], detach: bool
+) -> None:
+    if detach:
+        link = f" ({run['url']})" if run.get("url") else ""
+        return session.output.print_result(run, f"Started {run['workflow_id']}{link}.")
+    outcome = follow_run(session, run)
+    if session.output.json:
+        return session.output.print_json(outcome.document())
+    session.output.print_text(describe(outcome.result or {}), style="green")
+    for note in (outcome.result or {}).get("notes", ()):
+        session.output.print_plan_note(note)
+    return None
+
+
+def _describe_effect(binding: dict[str, Any]) -> str:
+    mount = [f"{binding['path']}{' (read-only)' if binding['read_only'] else ''}"] if binding["path"] else []
+    replaced = f" in place of {binding['replaces']}" if binding["replaces"] else ""
+    return (", ".join((*mount, *binding["variables"])) or "a port") + replaced

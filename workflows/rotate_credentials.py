@@ -1,0 +1,77 @@
+"""The `RotateCredentials` workflow. Workflow ID: `rotate.{resource}`."""
+
+from temporalio import workflow
+from temporalio.exceptions import FailureError
+
+from activities.bindings import BindingActivities
+from activities.errors import failure_to_application_error, to_deployment_failure
+from activities.options import LOCAL_ACTIVITY_OPTIONS
+from iarnet.models.deployment import DeploymentFailure, DeploymentProgress
+from iarnet.models.resource_binding import RestartQuery, RotateRequest, RotationResult
+from iarnet.models.workflow_io import ChangeRequest, ChangeResult
+from workflows.change.children import execute_locked, execute_planned
+from workflows.runtime.cancellation import shield_from_cancel
+from workflows.runtime.interceptor import single_input_workflow_init
+from workflows.runtime.search_attributes import set_search_attributes
+from workflows.runtime.workflow_id import require_workflow_id
+
+
+@workflow.defn
+class RotateCredentials:
+    """Workflow that changes a resource's password, and then restarts the applications that use it, one by one."""
+
+    @single_input_workflow_init
+    def __init__(self, request: RotateRequest) -> None:
+        self._request = request
+        self._progress = DeploymentProgress(app=request.resource, step="changing the password")
+
+    @workflow.run
+    async def run(self, request: RotateRequest) -> RotationResult:
+        """Rotate the password. A cancellation is ignored, because it would leave applications with the old one."""
+        require_workflow_id(f"rotate.{request.resource}")
+        set_search_attributes(app=request.resource)
+        return await shield_from_cancel(self._rotate())
+
+    @workflow.query
+    def progress(self) -> DeploymentProgress:
+        """Return the current step."""
+        return self._progress
+
+    async def _rotate(self) -> RotationResult:
+        """Continue after every failure: the password may have changed all the same."""
+        name, restarted = self._request.resource, []
+        failures: dict[str, DeploymentFailure] = {}
+        try:
+            await execute_locked("ChangePassword", name, self._request, ChangeResult)
+        except FailureError as error:
+            failures[name] = to_deployment_failure(error)
+        for app in await workflow.execute_local_activity_method(
+            BindingActivities.list_password_users, name, **LOCAL_ACTIVITY_OPTIONS
+        ):
+            try:
+                restarted += [app] if await self._restart(app) else []
+            except FailureError as error:
+                failures[app] = to_deployment_failure(error)
+        if failures:
+            raise failure_to_application_error(_summarize(name, failures))
+        return RotationResult(resource=name, restarted=tuple(restarted))
+
+    async def _restart(self, app: str) -> ChangeResult | None:
+        async def plan() -> ChangeRequest | None:
+            query = RestartQuery(app=app, resource=self._request.resource)
+            return await workflow.execute_local_activity_method(
+                BindingActivities.plan_password_restart, query, **LOCAL_ACTIVITY_OPTIONS
+            )
+
+        self._progress = self._progress.model_copy(update={"step": f"restarting {app}"})
+        return await execute_planned("DeployApp", app, plan, ChangeResult)
+
+
+def _summarize(resource: str, failures: dict[str, DeploymentFailure]) -> DeploymentFailure:
+    """Return the first failure, with the commands that finish the rotation."""
+    app, first = next(iter(failures.items()))
+    commands = [f"`iarnet resources rotate {resource}`"] if resource in failures else []
+    commands += [f"`iarnet restart {name}`" for name in failures if name != resource]
+    message = first.message if app == resource else f"The password has changed, but {app} failed: {first.message}"
+    hint = f"{first.hint} To finish the rotation, run {', '.join(commands)}.".strip()
+    return first.model_copy(update={"message": message, "hint": hint, "component": ""})
