@@ -33,7 +33,7 @@ RUN /opt/iarnet/bin/pip install --no-cache-dir --no-deps --ignore-installed --ro
 FROM python:3.11-slim
 # Git fetches repositories, SSH also reaches remote engines, and tini reaps orphaned processes.
 RUN apt-get update \
- && apt-get install --yes --no-install-recommends ca-certificates git openssh-client tini \
+ && apt-get install --yes --no-install-recommends ca-certificates git openssh-client restic tini \
  && rm -rf /var/lib/apt/lists/* \
  && useradd --uid 10001 --user-group --create-home --home-dir /var/lib/iarnet iarnet
 COPY --from=build /opt/iarnet /opt/iarnet

@@ -105,6 +105,8 @@ class RecoveryActivities:
             spec = await self._get_spec(target)
             if spec is None or spec.kind == "job" or await self._was_replaced_by_force(target, spec):
                 return RestartResult(outcome="ignored")
+            if await self._store.backups.is_paused(target.app, target.instance):
+                return RestartResult(outcome="ignored")
             provider = self._providers.get(target.provider_id)
             before = await provider.inspect(target.instance)
             if before and before.is_restarting:
@@ -217,5 +219,7 @@ async def _is_healthy(target: RestartInput, instance: Instance, provider: Provid
 def _describe_restart(target: RestartInput, before: Instance | None, after: Instance) -> str:
     if before is None or before.id != after.id:
         return f"{target.component} was recreated: its instance was removed"
+    if target.reason == "paused":
+        return f"{target.component} was started again after a backup or a restore"
     reason = "health check failed" if target.reason == "unhealthy" else f"it {before.exit_description}"
     return f"{target.component} was restarted: {reason}"

@@ -95,6 +95,9 @@ PLUGIN_OPTIONS = _options(1800, _MAX_CRASHES)
 RESTART_OPTIONS = _options(1800, _MAX_CRASHES)
 COPY_DATA_OPTIONS = _options(86400, _MAX_CRASHES)
 SWITCH_PASSWORD_OPTIONS = _options(300, _MAX_CRASHES)
+# Copying a large volume takes hours, and a late heartbeat would start it over.
+BACKUP_OPTIONS: ActivityOptions = {**_options(86400, _MAX_CRASHES), "heartbeat_timeout": timedelta(seconds=30)}
+OPEN_TARGET_OPTIONS = _options(900, 2)
 # A certificate authority may take minutes to validate.
 ISSUE_CERTIFICATE_OPTIONS = _options(600, _MAX_CRASHES)
 # Watches retry indefinitely until a worker is available.

@@ -36,6 +36,8 @@ from iarnet.store.base import Store
 # The path parameter that names a resource of each kind. Without it, a route acts on all resources of the kind.
 _PATH_PARAMETERS: dict[ResourceKind, str] = {
     "app": "app",
+    "backup": "backup_id",
+    "backup_target": "target",
     "binding": "subject",
     "deployment": "deployment_id",
     "domain": "host",

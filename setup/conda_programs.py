@@ -19,6 +19,7 @@ VERSIONS = MappingProxyType(
         "kubernetes-server": "1.34.3",
         "nodejs": "22.22.3",
         "nomad": "1.6.3",
+        "seaweedfs": "4.18",
     }
 )
 """Package name -> pinned version."""

@@ -71,6 +71,8 @@ def main() -> None:
         print_progress(f"engine  {host}")
         if arguments.command == "engine-up":
             return
+        if arguments.command == "all" and not is_for_tests:
+            packages.offer_programs(packages.FOR_BACKUPS)
         if is_for_tests:
             packages.require_programs(packages.FOR_TESTS, packages.EXTRA_PATH)
             for name in go_programs.PROGRAMS if arguments.all else ["pebble"]:

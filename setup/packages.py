@@ -23,7 +23,9 @@ FOR_KUBERNETES = {
     "host-local": "containernetworking-plugins",
     "docker-registry": "docker-registry",
 }
+FOR_BACKUPS = {"restic": "restic"}
 FOR_TESTS = {
+    **FOR_BACKUPS,
     **FOR_KUBERNETES,
     "sshd": "openssh-server",
     "initdb": "postgresql-15",
@@ -66,3 +68,11 @@ def require_programs(packages: Mapping[str, str], extra_path: str = "") -> None:
     install = [*APT, "install", "--yes", "--no-install-recommends", *names]
     run_logged("apt", install, timeout=APT_SECONDS, env=APT_ENV)
     print_progress(f"apt     {' '.join(names)} ({watch})")
+
+
+def offer_programs(packages: Mapping[str, str]) -> None:
+    """Install programs that a node can start without, or print what is missing."""
+    try:
+        require_programs(packages)
+    except SystemExit as error:
+        print_progress(f"optional {error}")

@@ -20,6 +20,7 @@ from temporalio.client import Client, Interceptor, WorkflowExecution
 
 from activities.adoption import AdoptionActivities
 from activities.analysis import AnalysisActivities
+from activities.backups import PauseActivities
 from activities.batch import BatchActivities
 from activities.bindings import BindingActivities
 from activities.builds import BuildActivities
@@ -102,6 +103,7 @@ from workers.recovery.stale_activities import StaleActivityRecovery, new_worker_
 from workers.temporal import client, log_forwarding, replay, versioning
 from workers.temporal.version_unpinning import run_version_unpin_loop
 from workers.wiring import analysis
+from workers.wiring.backups import NodeBackups
 from workers.wiring.builds import create_builder_pool, register_build_methods
 from workers.wiring.certificate_issuers import CertificateIssuers
 from workers.wiring.control import NodeControl
@@ -352,7 +354,8 @@ async def _start_workers(
     await stack.enter_async_context(supervisor.supervise())
     if role == "node":
         await stack.enter_async_context(adapters.peer_providers.supervise(client))
-    activities = _create_activities(settings, adapters, watch_activities, tasks, client)
+    backups = _create_backups(settings, adapters, client)
+    activities = _create_activities(settings, adapters, watch_activities, tasks, client, backups)
     build = settings.temporal.build_id
     pool = pools.create_workers(client, settings.node_name, activities, adapters.secrets, build)
     await stack.enter_async_context(pools.run_workers(pool))
@@ -376,6 +379,7 @@ async def _start_workers(
     await stack.enter_async_context(run_in_background(tasks.run(), "tasks"))
     janitor = run_volume_janitor(adapters.volume_helpers, adapters.volume_mover, client, settings.node_name)
     await stack.enter_async_context(run_in_background(janitor, "volume janitor"))
+    await stack.enter_async_context(run_in_background(backups.run(), "backups"))
     reclaimer = create_reclaimer(adapters.store, watch_activities, client, settings.node_name, utc_now)
     await stack.enter_async_context(run_in_background(reclaimer.run(), "quotas"))
     return watches
@@ -561,6 +565,20 @@ def _create_tasks(settings: Settings, adapters: NodeAdapters, client: Client) ->
     )
 
 
+def _create_backups(settings: Settings, adapters: NodeAdapters, client: Client) -> NodeBackups:
+    return NodeBackups(
+        settings,
+        client,
+        store=adapters.store,
+        secrets=adapters.secrets,
+        providers=adapters.providers,
+        helpers=adapters.volume_helpers,
+        firewall=adapters.firewall,
+        catalog=adapters.resource_catalog,
+        clock=utc_now,
+    )
+
+
 def _create_provider_supervisor(
     settings: Settings, adapters: NodeAdapters, client: Client, role: ProcessRole, environment: NodeEnvironment
 ) -> ProviderSupervisor:
@@ -616,7 +634,12 @@ def _create_monitor(
 
 
 def _create_activities(
-    settings: Settings, adapters: NodeAdapters, watch_activities: WatchActivities, tasks: NodeTasks, client: Client
+    settings: Settings,
+    adapters: NodeAdapters,
+    watch_activities: WatchActivities,
+    tasks: NodeTasks,
+    client: Client,
+    backups: NodeBackups,
 ) -> ActivityGroups:
     store, providers, secrets, sources = adapters.store, adapters.providers, adapters.secrets, adapters.sources
     node = settings.node_name
@@ -654,6 +677,14 @@ def _create_activities(
         secrets,
         utc_now,
         adapters.firewall,
+    )
+    pause_activities = PauseActivities(
+        store,
+        providers,
+        adapters.gateways,
+        adapters.monitors.expect_events,
+        instance_activities.removal_locks,
+        utc_now,
     )
     build_activities = BuildActivities(store, adapters.builder, secrets)
     notify_domain_removed = partial(ensure_certificate_watch, client, changed=True)
@@ -697,6 +728,8 @@ def _create_activities(
             resource_activities.delete_plugin_resource,
             resource_activities.abort_resource_deletion,
             resource_activities.finish_resource_deletion,
+            *backups.shared,
+            pause_activities.unpause_instances,
             watch_activities.mark_degraded,
             watch_activities.mark_recovered,
             watch_activities.start_change,
@@ -740,6 +773,8 @@ def _create_activities(
             recovery_activities.restart_instance,
             recovery_activities.verify_instances,
             *move_activities.node_local,
+            *backups.node_local,
+            pause_activities.pause_instances,
             certificate_activities.issue_certificate,
             reconcile_activities.reconcile_provider,
             LeaseActivities(adapters.sharing.leases).check_lease,
@@ -815,6 +850,7 @@ def _create_api_context(
         authority=adapters.issuers.get_ca_certificate,
         temporal_ui=connected.ui,
         allowed_hosts=(*settings.allowed_hosts, settings.api_address.host),
+        backup_dir=settings.backup_dir,
         shared_git_directory=settings.git.shared_directory,
         network_pool=settings.docker.network_pool,
         region=settings.agent.region,

@@ -2,6 +2,7 @@
 
 from workflows.adopt_app import AdoptApp
 from workflows.analyze_app import AnalyzeApp
+from workflows.backup_app import BackupApp
 from workflows.bind_resource import BindResource
 from workflows.certificate_watch import CertificateWatch
 from workflows.change_password import ChangePassword
@@ -16,11 +17,14 @@ from workflows.health_watch import HealthWatch
 from workflows.import_app import ImportApp
 from workflows.lease import Lease
 from workflows.move_components import MoveComponents
+from workflows.open_backup_target import OpenBackupTarget
 from workflows.plan_change import PlanChange
 from workflows.provider_watch import ProviderWatch
 from workflows.reconcile import Reconcile
+from workflows.restore_backup import RestoreBackup
 from workflows.rotate_credentials import RotateCredentials
 from workflows.run_task import RunTask
+from workflows.scheduled_backup import ScheduledBackup
 from workflows.select_providers import SelectProviders
 from workflows.stop_app import StopApp
 from workflows.swarm_group import SwarmGroup
@@ -43,6 +47,10 @@ WORKFLOWS = (
     CopyData,
     RotateCredentials,
     ChangePassword,
+    BackupApp,
+    RestoreBackup,
+    ScheduledBackup,
+    OpenBackupTarget,
     HealthWatch,
     ProviderWatch,
     CertificateWatch,

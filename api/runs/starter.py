@@ -27,6 +27,7 @@ from temporalio.service import RPCError, RPCStatusCode
 from activities.options import WORKFLOW_TASK_TIMEOUT
 from iarnet.errors import ChangeInProgress, Conflict
 from iarnet.models.access import ACTOR_MEMO_KEY, Principal, Resource
+from iarnet.models.backup_target import OpenTargetRequest
 from iarnet.models.control import AdoptRequest
 from iarnet.models.move import MOVE_WORKFLOW, MoveRequest
 from iarnet.models.reconciliation import ReconcileRequest
@@ -163,6 +164,20 @@ class WorkflowStarter:
             static_summary=f"{'check drift on' if request.dry_run else 'reconcile'} {request.provider_id}",
             memo={ACTOR_MEMO_KEY: self.actor},
             request_eager_start=True,
+            rpc_timeout=RPC_TIMEOUT,
+        )
+        return self._accepted(handle.id, handle.result_run_id or "")
+
+    async def open_backup_target(self, request: OpenTargetRequest) -> RunAccepted:
+        """Start an `OpenBackupTarget` workflow. It replaces a run for an earlier target of that name."""
+        handle = await self.client.start_workflow(
+            "OpenBackupTarget",
+            request,
+            id=request.workflow_id,
+            task_queue=self.task_queue,
+            id_conflict_policy=WorkflowIDConflictPolicy.TERMINATE_EXISTING,
+            static_summary=f"open the backup target {request.name}",
+            memo={ACTOR_MEMO_KEY: self.actor},
             rpc_timeout=RPC_TIMEOUT,
         )
         return self._accepted(handle.id, handle.result_run_id or "")

@@ -10,6 +10,8 @@ from iarnet.store.project_repository import ProjectRepository
 # The action that reads each kind of subject, and the kind of resource through which the subject has a project.
 _READERS: dict[str, tuple[Action, ResourceKind | None]] = {
     "app": ("app.read", "app"),
+    "backup": ("backup.read", "app"),
+    "backup_target": ("backup.read", "project"),
     "group": ("group.read", None),
     "peer": ("peer.read", None),
     "pool": ("provider.read", None),

@@ -79,6 +79,10 @@ class ResticRepository:
         await self._run("init", timeout_s=_OPEN_TIMEOUT_S)
         return await self.open()
 
+    async def read_id(self) -> str:
+        """Return the repository's ID without taking a lock, which a full disk has no space for."""
+        return str(json.loads(await self._run("--no-lock", "cat", "config", timeout_s=_OPEN_TIMEOUT_S))["id"])
+
     async def write(self, path: str, data: AsyncIterable[bytes], tags: Sequence[str] = ()) -> StoredStream:
         """Store a stream as the file `path`, which has no slash, in a new snapshot.
 
@@ -88,7 +92,8 @@ class ResticRepository:
         arguments = ["backup", "--json", "--quiet", "--host=iarnet", "--stdin", f"--stdin-filename={path}"]
         digest, size = hashlib.sha256(), 0
         async with self._start(*arguments, *(f"--tag={tag}" for tag in tags)) as (process, errors):
-            assert process.stdin and process.stdout
+            assert process.stdin
+            assert process.stdout
             output = asyncio.create_task(_read_tail(process.stdout))
             is_complete = True
             async for chunk in data:
@@ -107,11 +112,13 @@ class ResticRepository:
     async def read(self, stream: StoredStream) -> AsyncGenerator[bytes, None]:
         """Stream a stored file. Its last chunk is withheld until the whole file has matched its checksum.
 
+        It takes no lock, so the caller must keep `delete` from running meanwhile.
+
         Raises:
             BackupCorrupt: The snapshot is missing or damaged. Earlier chunks may have been yielded.
         """
         digest, previous = hashlib.sha256(), b""
-        async with self._start("dump", stream.snapshot, f"/{stream.path}") as (process, errors):
+        async with self._start("--no-lock", "dump", stream.snapshot, f"/{stream.path}") as (process, errors):
             assert process.stdout
             while chunk := await process.stdout.read(_CHUNK_BYTES):
                 digest.update(chunk)
@@ -186,7 +193,8 @@ class ResticRepository:
             stderr=asyncio.subprocess.PIPE,
             limit=_CHUNK_BYTES,
         )
-        assert process.stdin and process.stderr
+        assert process.stdin
+        assert process.stderr
         try:
             yield process, asyncio.create_task(_read_tail(process.stderr))
         finally:

@@ -8,6 +8,8 @@ from iarnet.cli.commands import (
     app_details,
     apps,
     audit,
+    backup_policies,
+    backups,
     bindings,
     ca,
     changes,
@@ -66,7 +68,7 @@ HELP_SECTIONS = {
     ),
     "Manage applications": ("start", "stop", "restart", "scale", "exec", "delete", "env", "secrets", "volumes"),
     "Move": ("move", "moves"),
-    "Data": ("resources",),
+    "Data": ("resources", "backups"),
     "Tasks": ("run", "tasks", "claims", "allocations"),
     "Inspect": ("apps", "status", "usage", "costs", "top", "logs", "events", "audit", "why", "simulate", "replay"),
     "Traffic": ("domains", "routes", "endpoints", "services", "firewall", "ca"),
@@ -218,6 +220,28 @@ COMMANDS: dict[str, Command] = {
         {"ls": moves.list_moves, "confirm": moves.confirm_move, "cancel": moves.cancel_move},
     ),
     "volumes": Group("List and delete volumes.", {"ls": volumes.list_volumes, "rm": volumes.delete_volume}),
+    "backups": Group(
+        "Back up and restore data.",
+        {
+            "ls": backups.list_backups,
+            "show": backups.show_backup,
+            "create": backups.create_backup,
+            "verify": backups.verify_backup,
+            "restore": backups.restore_backup,
+            "rm": backups.delete_backup,
+            "schedule": backup_policies.set_schedule,
+            "schedules": backup_policies.list_schedules,
+            "targets": Group(
+                "List and manage backup targets.",
+                {
+                    "ls": backup_policies.list_targets,
+                    "add": backup_policies.add_target,
+                    "key": backup_policies.show_key,
+                    "rm": backup_policies.remove_target,
+                },
+            ),
+        },
+    ),
     "leases": Group(
         "List and evict other members' applications.",
         {

@@ -69,6 +69,16 @@ def _render_until_done(session: CliSession, run: dict[str, Any]) -> RunOutcome:
     )
 
 
+def wait_for_run(session: CliSession, run: dict[str, Any]) -> dict[str, Any]:
+    """Wait for a run without showing anything, and return its final progress. Raises `NodeUnreachable`."""
+    for kind, data in _stream_with_reconnect(session, run):
+        if kind == "done":
+            return dict(data["progress"])
+    raise NodeUnreachable(
+        "The progress stream ended before the run finished.", where=str(run["follow"]), hint=_inspect_hint(run)
+    )
+
+
 def _stream_with_reconnect(session: CliSession, run: dict[str, Any]) -> Iterator[tuple[str, Any]]:
     """Yield a run's events, reconnecting for up to a minute, because a restarted node resumes the run."""
     path = _path(run)

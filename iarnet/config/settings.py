@@ -18,6 +18,7 @@ from pydantic.fields import FieldInfo
 
 from iarnet.config.agent import NODE_NAME_PATTERN, AgentSettings
 from iarnet.config.auth import AuthSettings
+from iarnet.config.backups import BackupSettings
 from iarnet.config.devices import DeviceList
 from iarnet.config.discovery import DiscoverySettings
 from iarnet.config.gossip import GossipSettings
@@ -129,6 +130,7 @@ class Settings(Value):
     network: NetworkSettings = NetworkSettings()
     sharing: SharingSettings = SharingSettings()
     tasks: TaskSettings = TaskSettings()
+    backups: BackupSettings = BackupSettings()
     scheduler: SchedulerSettings = SchedulerSettings()
     provider_attributes: ProviderAttributes = ProviderAttributes()
     gossip: GossipSettings = GossipSettings()
@@ -198,6 +200,11 @@ class Settings(Value):
     def address_file(self) -> Path:
         """The file in which a running node stores the base URL of its API."""
         return self.data_dir / "address"
+
+    @property
+    def backup_dir(self) -> Path:
+        """The directory of the backup target `local`, which has a repository for each project."""
+        return (self.backups.directory or self.data_dir / "backups").absolute()
 
     @property
     def vm_image_dir(self) -> Path:

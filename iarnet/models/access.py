@@ -26,6 +26,11 @@ Action = Literal[
     "app.read",
     "audit.read",
     "audit.verify",
+    "backup.create",
+    "backup.manage",
+    "backup.manage_targets",
+    "backup.read",
+    "backup.restore",
     "binding.manage",
     "binding.read",
     "code.read",
@@ -48,6 +53,7 @@ Action = Literal[
     "node.read",
     "node.read_files",
     "node.read_logs",
+    "node.store_backups",
     "payload.decode",
     "payload.encode",
     "peer.manage",
@@ -106,6 +112,10 @@ administrators.
 
 `node.attach_resources` registers resources on the node's machine or in a private network, and runs plugins.
 
+`backup.create` also verifies backups. `backup.manage` deletes them and sets schedules. `backup.manage_targets`
+decides where a project's data is copied to, and reveals the keys. `node.store_backups` lets a target be a directory
+of the node, or have a private address.
+
 `node.impersonate` registers a provider that acts as the node itself, with the service account of its pod.
 
 `node.manage_secrets` extends a request's secret names to the node's own secrets and those of every application.
@@ -162,6 +172,11 @@ ACTION_RULES: dict[Action, ActionRule] = {
     "app.read": ActionRule("project", "viewer"),
     "audit.read": ActionRule("project", "administrator"),
     "audit.verify": ActionRule("node", "administrator"),
+    "backup.create": ActionRule("project", "deployer"),
+    "backup.manage": ActionRule("project", "operator"),
+    "backup.manage_targets": ActionRule("project", "administrator"),
+    "backup.read": ActionRule("project", "deployer"),
+    "backup.restore": ActionRule("project", "operator"),
     "binding.manage": ActionRule("project", "administrator"),
     "binding.read": ActionRule("project", "administrator"),
     "code.read": ActionRule("project", "deployer"),
@@ -184,6 +199,7 @@ ACTION_RULES: dict[Action, ActionRule] = {
     "node.read_files": ActionRule("node", "administrator"),
     "node.read": ActionRule("node", "member"),
     "node.read_logs": ActionRule("node", "administrator"),
+    "node.store_backups": ActionRule("node", "administrator"),
     "payload.decode": ActionRule("node", "administrator"),
     "payload.encode": ActionRule("node", "administrator"),
     "peer.manage": ActionRule("node", "administrator"),
@@ -236,6 +252,8 @@ MEMBER_ACTIONS = frozenset(action for action, rule in ACTION_RULES.items() if ru
 
 ResourceKind = Literal[
     "app",
+    "backup",
+    "backup_target",
     "binding",
     "deployment",
     "domain",
@@ -259,7 +277,7 @@ ResourceKind = Literal[
 
 
 OWNED_KINDS: frozenset[ResourceKind] = frozenset(
-    {"app", "deployment", "domain", "endpoint", "project", "resource", "route", "task"}
+    {"app", "backup", "deployment", "domain", "endpoint", "project", "resource", "route", "task"}
 )
 """The kinds whose names are unique across projects, so that the store can tell the project from the name."""
 

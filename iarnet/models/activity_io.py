@@ -131,11 +131,11 @@ class FollowProviderInput(Value):
     cursor: int = 0
 
 
-RestartReason = Literal["died", "unhealthy", "unavailable"]
+RestartReason = Literal["died", "unhealthy", "unavailable", "paused"]
 
 
 class RestartInput(Value):
-    """Input for restarting an instance in place: it exited or is unhealthy.
+    """Input for restarting an instance in place: it exited, is unhealthy, or was paused for a backup or a restore.
 
     An `unavailable` instance is only reported: its platform cannot start it, and `detail` says why.
     """

@@ -1,17 +1,27 @@
-"""Backups, their targets and schedules, and the inputs of their workflows."""
+"""Backups and restores, and the inputs of their workflows (decision 0189)."""
 
 from typing import Annotated, Literal
 
 from pydantic import Field, StringConstraints
 
-from iarnet.models.base import AppName, ComponentName, Value, WorkflowRequest
+from iarnet.errors import Conflict, NotFound
+from iarnet.models.activity_io import RestartInput
+from iarnet.models.backup_target import TargetName
+from iarnet.models.base import AppName, ComponentName, StrictBoolean, Timestamp, Value, WorkflowRequest
+from iarnet.models.deployment import DeploymentFailure
+from iarnet.models.managed_resource import ResourceConfig
+from iarnet.models.workflow_io import ChangeRequest
 
 BACKUP_WORKFLOW = "BackupApp"
 """The workflow that backs up an application or a resource. It holds the lock, so its ID is `change.APP`."""
+RESTORE_WORKFLOW = "RestoreBackup"
+"""The workflow that restores or verifies a backup. Its ID is `change.APP`, for the application that gets the data."""
 
-BackupId = Annotated[str, StringConstraints(pattern=r"^[0-9a-f]{12}$"), Field(examples=["3f9c1a7be204"])]
-TargetName = Annotated[ComponentName, Field(examples=["offsite"])]
+BACKUP_ID_PATTERN = r"^[0-9a-f]{12}$"
+BackupId = Annotated[str, StringConstraints(pattern=BACKUP_ID_PATTERN), Field(examples=["3f9c1a7be204"])]
 BackupCause = Literal["manual", "schedule", "upgrade", "restore"]
+BackupStatus = Literal["running", "succeeded", "failed", "corrupt", "deleting"]
+RestoreStep = Literal["deploying", "verifying", "saving", "replacing", "starting", "reverting"]
 
 
 class StoredStream(Value):
@@ -23,22 +33,135 @@ class StoredStream(Value):
     sha256: str
 
 
-class BackupRequest(WorkflowRequest):
-    """Input of `BackupApp`.
+class BackupPart(Value):
+    """A component's dump, or a tar archive of one volume.
 
     Attributes:
-        id: By default, it is derived from the run.
-        target: By default, the target of the application's schedule, or else `local`.
-        components: By default, all that have data.
-        stop: Whether to stop a component without a dump command while its volumes are copied. By default,
-            databases, caches and queues are stopped.
+        volume: The key of the volume; empty for a dump.
+        is_consistent: False if files changed while they were copied.
+        secret_versions: The versions of the component's secrets at that time.
     """
 
+    component: ComponentName
+    volume: str = ""
+    is_consistent: bool = True
+    secret_versions: dict[str, str] = {}
+    stream: StoredStream
+
+
+class ResourceOrigin(Value):
+    """The type and settings of a resource, from which a restore can create it again."""
+
+    type: str = Field(examples=["postgres"])
+    settings: ResourceConfig
+
+
+class Backup(Value):
+    """A copy of the data of an application or a resource, which it outlives.
+
+    Attributes:
+        resource: Set if `app` is a managed resource.
+        cause: Retention deletes only the backups with the cause `schedule`.
+        node: The node that wrote it.
+        repository_id: The ID of the restic repository; empty before anything was written.
+        failure: Why it failed, is corrupt, or could not be deleted yet.
+        verified_at: When it last passed a verification.
+        run_id: The run of the workflow `change.APP`.
+    """
+
+    id: BackupId
     app: AppName
-    id: BackupId | None = None
-    target: TargetName | None = None
-    components: tuple[ComponentName, ...] = ()
-    stop: bool | None = None
+    project: str
+    resource: ResourceOrigin | None = None
+    target: TargetName
+    cause: BackupCause = "manual"
+    status: BackupStatus = "running"
+    parts: tuple[BackupPart, ...] = ()
+    size_bytes: int = Field(default=0, description="The size of all parts, before compression.")
+    node: str = ""
+    repository_id: str = ""
+    failure: DeploymentFailure | None = None
+    actor: str
+    run_id: str
+    created_at: Timestamp
+    finished_at: Timestamp | None = None
+    verified_at: Timestamp | None = None
+
+    @property
+    def tag(self) -> str:
+        """The restic tag of its snapshots."""
+        return f"backup={self.id}"
+
+    def require_complete(self) -> None:
+        """Raise `Conflict` unless all of its parts were stored. A corrupt one may have been repaired since."""
+        if self.status not in ("succeeded", "corrupt"):
+            hint = f"Choose another one from `iarnet backups ls {self.app}`."
+            raise Conflict(f"Backup {self.id} has the status {self.status}.", where=self.id, hint=hint)
+
+
+class RestoreCheck(Value):
+    """How far a component's data was verified.
+
+    `checksum`: it was read and is unchanged. `files`: it was also extracted into scratch volumes. `health`: a scratch
+    instance also became healthy with it.
+    """
+
+    component: ComponentName
+    level: Literal["checksum", "files", "health"]
+
+
+class Restore(Value):
+    """A restore of a backup into `app`, or with `verify_only`, into a scratch instance next to it.
+
+    Attributes:
+        step: The step that is running, or at which it ended.
+        is_new: `app` had no data, so the backup of its earlier data is deleted after a success.
+        previous_backup_id: The backup of the data that was replaced. Restoring it undoes this restore.
+        scratch_providers: The providers from which scratch volumes are still to be removed.
+        run_id: The run of the workflow `change.APP`.
+    """
+
+    id: BackupId
+    backup_id: BackupId
+    app: AppName
+    verify_only: bool = False
+    is_new: bool = False
+    status: Literal["running", "succeeded", "failed"] = "running"
+    step: RestoreStep = "verifying"
+    checks: tuple[RestoreCheck, ...] = ()
+    previous_backup_id: BackupId | None = None
+    notes: tuple[str, ...] = ()
+    scratch_providers: tuple[str, ...] = ()
+    failure: DeploymentFailure | None = None
+    actor: str
+    run_id: str
+    created_at: Timestamp
+    finished_at: Timestamp | None = None
+
+    @property
+    def scratch_component(self) -> str:
+        """The component name of its scratch instances and volumes."""
+        return f"restore-{self.id}"
+
+
+class BackupOptions(Value):
+    """What to back up, and where."""
+
+    app: AppName = Field(description="An application or a resource.")
+    target: TargetName | None = Field(default=None, description="By default, that of its schedule, or else `local`.")
+    components: tuple[ComponentName, ...] = Field(
+        default=(), max_length=100, description="By default, all that have volumes."
+    )
+    stop: StrictBoolean | None = Field(
+        default=None,
+        description="Whether to stop a component while its volumes are copied. By default, only resources, "
+        "databases, caches and queues are stopped. A component with a dump command is never stopped.",
+    )
+
+
+class BackupRequest(BackupOptions, WorkflowRequest):
+    """Input of `BackupApp`."""
+
     cause: BackupCause = "manual"
 
 
@@ -49,3 +172,128 @@ class BackupResult(Value):
     app: AppName
     target: TargetName
     size_bytes: int
+
+
+class RestoreRequest(WorkflowRequest):
+    """Input of `RestoreBackup`. A resource that exists but has never run is deployed first.
+
+    With `verify_only`, the application's data is not changed. `components` defaults to all in the backup.
+    """
+
+    app: AppName
+    backup_id: BackupId
+    components: tuple[ComponentName, ...] = ()
+    verify_only: bool = False
+
+
+class RestoreResult(Value):
+    """Result of `RestoreBackup`."""
+
+    id: BackupId
+    previous_backup_id: BackupId | None = None
+
+
+class PartSource(Value):
+    """Where a part of a backup comes from: a dump in `instance`, or with `volume`, that volume."""
+
+    component: ComponentName
+    instance: str
+    provider_id: str
+    volume: str = ""
+    is_stopped: bool = False
+
+
+class BackupPlan(Value):
+    """The parts of a backup, and the instances that are stopped for those with `is_stopped`."""
+
+    id: BackupId
+    sources: tuple[PartSource, ...]
+    paused: tuple[RestartInput, ...] = ()
+
+
+class RestoreUnit(Value):
+    """The parts that are restored together, next to `instance`. Without an instance, they are only read.
+
+    `parts` are indexes into the backup's parts. With `checks_health`, a scratch instance is started on the data.
+    """
+
+    component: ComponentName
+    parts: tuple[int, ...]
+    instance: str = ""
+    provider_id: str = ""
+    checks_health: bool = False
+
+
+class StagedVolume(Value):
+    """A verified scratch volume that is to replace the volume `key`. `sha256` is that of `VolumeChecksum`."""
+
+    provider_id: str
+    key: str
+    scratch_key: str
+    sha256: str
+
+
+class RestorePlan(Value):
+    """A recorded restore, and the deployment that must precede it if its resource has never run."""
+
+    id: BackupId
+    deployment: ChangeRequest | None = None
+
+
+class BeginBackupInput(Value):
+    """Input that checks a request and records its backup."""
+
+    request: BackupRequest
+    actor: str
+
+
+class BeginRestoreInput(Value):
+    """Input that checks a request and records its restore."""
+
+    request: RestoreRequest
+    actor: str
+
+
+class SavePartInput(Value):
+    """Input that stores one part of a backup."""
+
+    backup_id: BackupId
+    source: PartSource
+
+
+class StageUnitInput(Value):
+    """Input that restores a unit into scratch volumes and verifies it."""
+
+    restore_id: BackupId
+    unit: RestoreUnit
+
+
+class ReplacementInput(Value):
+    """Input of the steps that replace an application's volumes."""
+
+    restore_id: BackupId
+    volumes: tuple[StagedVolume, ...]
+
+
+class PauseInput(Value):
+    """Input that stops instances, and keeps healing from starting them."""
+
+    app: AppName
+    instances: tuple[RestartInput, ...]
+
+
+class FinishInput(Value):
+    """Input that records the end of a backup or a restore. Without `failure`, it has succeeded."""
+
+    id: BackupId
+    failure: DeploymentFailure | None = None
+
+
+def derive_record_id(run_id: str) -> str:
+    """Return the ID of the backup or restore that a workflow run records: the random end of the run's UUID."""
+    return run_id[-12:]
+
+
+def backup_not_found_error(id: str) -> NotFound:
+    """Return the error for a backup that does not exist."""
+    return NotFound(f"Backup {id!r} not found.", where=id, hint="List backups with `iarnet backups ls`.")

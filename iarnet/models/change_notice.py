@@ -3,7 +3,19 @@
 from typing import Literal, NamedTuple
 
 SubjectKind = Literal[
-    "app", "provider", "peer", "group", "pool", "project", "resource", "service", "task", "task_template", "user"
+    "app",
+    "backup",
+    "backup_target",
+    "provider",
+    "peer",
+    "group",
+    "pool",
+    "project",
+    "resource",
+    "service",
+    "task",
+    "task_template",
+    "user",
 ]
 
 

@@ -96,6 +96,11 @@ FAULT_POINTS = MappingProxyType(
         # Binding a resource, and rotating its password.
         "binding.copied": "data copied to the resource, clients still stopped",
         "binding.password_set": "the server has the next password, the secret has the previous one",
+        # Backing up and restoring.
+        "backup.paused": "instances stopped for a backup or a restore, activity not completed",
+        "backup.written": "snapshot stored, but not recorded in its backup",
+        "backup.scratch-started": "scratch instance healthy, dump not loaded",
+        "backup.replaced": "volume overwritten with the restored data, instances not started",
         # Issuing certificates.
         "key.stored": "private key stored, certificate not stored",
         "certificate.recorded": "certificate stored but not served by the gateway",

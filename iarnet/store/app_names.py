@@ -24,6 +24,7 @@ _LAST_DEPLOYMENT = select(func.max(_deployment.number), func.max(_deployment.epo
 _HOLDINGS = (
     ("name", select(tables.apps.c.name).limit(1)),
     ("name", select(tables.managed_resources.c.name).limit(1)),
+    ("app", select(tables.backups.c.app).limit(1)),
     ("app", select(tables.volumes.c.app).limit(1)),
     ("app", select(_deployment.app).where(_deployment.status == "running").limit(1)),
 )

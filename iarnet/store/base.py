@@ -44,6 +44,7 @@ from iarnet.models.usage import UsagePoint, UsageReport
 from iarnet.models.volume import VolumeRecord
 from iarnet.models.workflow_io import ChangeRequest
 from iarnet.store.audit_repository import AuditRepository
+from iarnet.store.backup_repository import BackupPolicyRepository, BackupRepository
 from iarnet.store.cost_repository import CostRepository
 from iarnet.store.firewall_repository import FirewallRepository
 from iarnet.store.group_repository import GroupRepository
@@ -998,6 +999,14 @@ class Store(Protocol):
     @property
     def usage(self) -> UsageRepository:
         """Current and past usage."""
+
+    @property
+    def backups(self) -> BackupRepository:
+        """Backups and their restores."""
+
+    @property
+    def backup_policies(self) -> BackupPolicyRepository:
+        """Backup targets and schedules."""
 
     @property
     def moves(self) -> MoveRepository:

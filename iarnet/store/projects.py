@@ -36,6 +36,7 @@ def _select_through_app(key: Column[str]) -> Select[Any]:
 
 _PROJECT_QUERIES: dict[ResourceKind, Select[Any]] = {
     "app": _select_by_key(_name.project, _name.name),
+    "backup": _select_by_key(tables.backups.c.project, tables.backups.c.id),
     "deployment": _select_through_app(tables.deployments.c.id),
     "domain": _select_through_app(tables.domains.c.host),
     "endpoint": _select_through_app(tables.endpoints.c.instance),
@@ -48,6 +49,8 @@ _PROJECT_QUERIES: dict[ResourceKind, Select[Any]] = {
 # names it, and the command that lists it.
 _HOLDINGS: tuple[tuple[str, Column[str], str], ...] = (
     ("the resource", tables.managed_resources.c.name, "iarnet resources ls"),
+    ("the backup", tables.backups.c.id, "iarnet backups ls"),
+    ("the backup target", tables.backup_targets.c.name, "iarnet backups targets ls"),
     ("the task, claim or allocation", tables.tasks.c.id, "iarnet tasks ls"),
     ("the service", tables.service_registrations.c.name, "iarnet services ls"),
 )

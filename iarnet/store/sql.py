@@ -7,6 +7,8 @@ from iarnet.store.access_changes import AccessDatabase
 from iarnet.store.app_details import SqlAppDetailsRepository
 from iarnet.store.apps import SqlAppRepository
 from iarnet.store.audit import SqlAuditRepository
+from iarnet.store.backup_policies import SqlBackupPolicyRepository
+from iarnet.store.backups import SqlBackupRepository
 from iarnet.store.base import Clock
 from iarnet.store.controls import SqlControlRepository
 from iarnet.store.costs import SqlCostRepository
@@ -61,6 +63,8 @@ class SqlStore:
         self.resource_bindings = SqlResourceBindingRepository(database)
         self.app_details = SqlAppDetailsRepository(database)
         self.audit = SqlAuditRepository(database)
+        self.backups = SqlBackupRepository(database)
+        self.backup_policies = SqlBackupPolicyRepository(database)
         self.deployments = SqlDeploymentRepository(database, clock)
         self.revisions = SqlRevisionRepository(database, clock)
         self.events = SqlEventRepository(database, clock)

@@ -23,6 +23,9 @@ from iarnet.models.access import ExtraPermission
 from iarnet.models.analysis import Analysis
 from iarnet.models.app import AppEvent, AppOverrides, Revision
 from iarnet.models.app_traffic import AppMesh, BorrowedTraffic
+from iarnet.models.backup import Backup, Restore
+from iarnet.models.backup_schedule import BackupSchedule
+from iarnet.models.backup_target import BackupTarget
 from iarnet.models.control import ControlEntry
 from iarnet.models.deployment import DeploymentFailure, DeploymentProgress
 from iarnet.models.devices import DeviceGrant, DeviceNeeds
@@ -293,6 +296,56 @@ moves = Table(
     Column("started_at", UtcDateTime, nullable=False),
     Column("is_open", Boolean, nullable=False, index=True),
     Column("move", JsonDocument(Move), nullable=False),
+)
+
+# A backup outlives its application, so `app` is no foreign key.
+backups = Table(
+    "backups",
+    metadata,
+    Column("id", Text, primary_key=True),
+    Column("app", Text, nullable=False, index=True),
+    Column("project", Text, nullable=False),
+    Column("target", Text, nullable=False),
+    Column("status", Text, nullable=False, index=True),
+    Column("created_at", UtcDateTime, nullable=False),
+    Column("backup", JsonDocument(Backup), nullable=False),
+)
+
+restores = Table(
+    "restores",
+    metadata,
+    Column("id", Text, primary_key=True),
+    Column("backup_id", Text, ForeignKey("backups.id", ondelete="CASCADE"), nullable=False, index=True),
+    Column("app", Text, nullable=False),
+    Column("is_open", Boolean, nullable=False, index=True),
+    Column("created_at", UtcDateTime, nullable=False),
+    Column("restore", JsonDocument(Restore), nullable=False),
+)
+
+backup_targets = Table(
+    "backup_targets",
+    metadata,
+    Column("project", Text, primary_key=True),
+    Column("name", Text, primary_key=True),
+    Column("target", JsonDocument(BackupTarget), nullable=False),
+)
+
+# `holder` is the run that has claimed the latest due time.
+backup_schedules = Table(
+    "backup_schedules",
+    metadata,
+    Column("app", Text, ForeignKey("apps.name", ondelete="CASCADE"), primary_key=True),
+    Column("schedule", JsonDocument(BackupSchedule), nullable=False),
+    Column("holder", Text),
+)
+
+# A row counts only while `epoch` is that of its application.
+paused_instances = Table(
+    "paused_instances",
+    metadata,
+    Column("app", Text, ForeignKey("apps.name", ondelete="CASCADE"), primary_key=True),
+    Column("name", Text, primary_key=True),
+    Column("epoch", BigInteger, nullable=False),
 )
 
 registrations = Table(

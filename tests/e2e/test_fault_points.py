@@ -391,6 +391,6 @@ def test_every_point_is_visited() -> None:
     on_docker = [
         point
         for point in FAULT_POINTS
-        if not point.startswith(("kubernetes.", "task.", "helper.", "move.", "binding."))
+        if not point.startswith(("kubernetes.", "task.", "backup.", "helper.", "move.", "binding."))
     ]
     assert Counter(on_docker) == Counter(point for stage in STAGES for point in stage.points)

@@ -5,6 +5,7 @@ under another name and use `workflow.patched` in the workflow.
 """
 
 import asyncio
+import shutil
 import socket
 import tempfile
 from dataclasses import dataclass
@@ -182,6 +183,7 @@ async def record(recorder: Recorder) -> None:
     await record_claims(recorder)
     await record_bindings(recorder)
     await record_batches(recorder)
+    await record_backups(recorder)
     await record_group(recorder)
     await record_moves(recorder)
     await record_adoption(recorder)
@@ -312,6 +314,31 @@ async def record_moves(recorder: Recorder) -> None:
         back = app | {"to": "local-docker"}
         await recorder.run("MoveComponents-failed", "MoveComponents", "change.nursery", back)
         await asyncio.to_thread(running.ok, "delete", "nursery", "--yes", "--delete-data")
+
+
+async def record_backups(recorder: Recorder) -> None:
+    running, run, app = recorder.running, recorder.run, {"app": "cellar"}
+    declaration = "components: {db: {kind: database, image: busybox:stable, command: sleep 3600, volumes: {d: /d}}}"
+    source = repository(running.directory / "cellar", iarnet_DOT_yaml=declaration)
+    await asyncio.to_thread(running.ok, "deploy", source.url, "--name", "cellar")
+    await run("BackupApp-good", "BackupApp", "change.cellar", app)
+    (backup,) = running.api("GET", "/api/v1/backups?app=cellar").json()["backups"]
+    restore = app | {"backup_id": backup["id"]}
+    await run("RestoreBackup-good", "RestoreBackup", "change.cellar", restore)
+    target = {"project": "default", "name": "local"}
+    await run("OpenBackupTarget-failed", "OpenBackupTarget", "backup-target.default.local", target)
+    await asyncio.to_thread(running.ok, "backups", "targets", "add", "nas", str(running.directory / "nas"))
+    await recorder.save_run("OpenBackupTarget-good", "backup-target.default.nas")
+    for case, at in (("good", "00:00"), ("failed", "00:01")):
+        settings = {"every_hours": 744, "at": at, "target": "nas"}
+        running.api("PUT", "/api/v1/backup-schedules/cellar", settings).raise_for_status()
+        command = ("--type", "ScheduledBackup", "--task-queue", "iarnet", "-w", "backup-schedule.cellar.run")
+        await asyncio.to_thread(running.temporal, "workflow", "execute", *command, timeout_s=200)
+        await recorder.save_run(f"ScheduledBackup-{case}", "backup-schedule.cellar.run")
+        shutil.rmtree(running.directory / "nas", ignore_errors=True)
+    await recorder.save_run("BackupApp-failed", "change.cellar")
+    shutil.rmtree(running.data / "backups")
+    await run("RestoreBackup-failed", "RestoreBackup", "change.cellar", restore)
 
 
 async def record_adoption(recorder: Recorder) -> None:

@@ -50,6 +50,7 @@ STREAMS = {"asyncio.open_connection", "asyncio.open_unix_connection", "grpc.aio.
 
 CALLS_WITHOUT_TIMEOUT = {
     ("iarnet/providers/kubernetes/traffic_admission.py", "_try_connect"): "runs inside a timeout block",
+    ("iarnet/backups/targets.py", "_require_reachable"): "runs inside a timeout block",
     ("iarnet/analysis_service/grpc_client.py", "_call"): "the RPC uses `analysis.timeout_s`",
     ("iarnet/gateway/envoy/process/remote.py", "_relay_xds"): "connects to a local socket of this process",
     ("iarnet/gateway/tunnels/relays.py", "_accepts_connections"): "runs inside a timeout block",

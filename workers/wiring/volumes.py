@@ -20,7 +20,7 @@ log = structlog.get_logger()
 
 async def run_volume_janitor(helpers: VolumeHelpers, mover: VolumeMover, client: Client, node: str) -> None:
     """Remove abandoned helpers and unused copies from the providers of `node`, until cancelled."""
-    is_open = partial(_is_run_open, client)
+    is_open = partial(is_run_open, client)
     while True:
         await asyncio.sleep(_INTERVAL_S)
         try:
@@ -30,7 +30,8 @@ async def run_volume_janitor(helpers: VolumeHelpers, mover: VolumeMover, client:
             log.warning("volume cleanup failed", problem=error.message)
 
 
-async def _is_run_open(client: Client, workflow_id: str, run_id: str) -> bool:
+async def is_run_open(client: Client, workflow_id: str, run_id: str) -> bool:
+    """Return whether a run of a workflow is still running."""
     try:
         run = await client.get_workflow_handle(workflow_id, run_id=run_id).describe(rpc_timeout=_RPC_TIMEOUT)
     except RPCError as error:

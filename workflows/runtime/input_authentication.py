@@ -42,7 +42,7 @@ from iarnet.models.bound_input import (
     unbind_arguments,
 )
 from workflows.runtime.cancellation import is_cancel_requested, shield_from_cancel
-from workflows.runtime.interceptor import require_single_input
+from workflows.runtime.interceptor import is_scheduled_run, require_single_input
 from workflows.unknown_workflow import UnknownWorkflow
 
 SINGLE_RUN_WORKFLOWS = frozenset(
@@ -50,6 +50,7 @@ SINGLE_RUN_WORKFLOWS = frozenset(
     | {"AdoptApp", "MoveComponents"}
     | {"DeployResource", "DeleteResource"}
     | {"BindResource", "UnbindResource", "CopyData", "RotateCredentials", "ChangePassword"}
+    | {"BackupApp", "RestoreBackup", "ScheduledBackup", "OpenBackupTarget"}
 )
 """The workflows that carry out one request. Only their first run can execute activities, so a reset has no effect."""
 
@@ -68,6 +69,8 @@ class AuthenticatingWorkflowInbound(WorkflowInboundInterceptor):
     async def execute_workflow(self, input: ExecuteWorkflowInput) -> Any:
         """Run the workflow, or fail with `Unauthorized`."""
         if input.type.__name__ == UnknownWorkflow.__name__:  # it only fails
+            return await super().execute_workflow(input)
+        if is_scheduled_run(input):
             return await super().execute_workflow(input)
         require_single_input(input.args)
         values = _unbind_handover(input.args)

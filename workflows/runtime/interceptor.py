@@ -15,6 +15,7 @@ from temporalio.worker import (
 
 from activities.errors import failure_to_application_error, to_application_error, to_deployment_failure
 from iarnet.errors import InvalidInput
+from iarnet.models.backup_schedule import SCHEDULED_WORKFLOW
 from iarnet.models.bound_input import strip_binding
 
 
@@ -43,13 +44,19 @@ class WorkflowFailureInterceptor(Interceptor):
 
 class _WorkflowInbound(WorkflowInboundInterceptor):
     async def execute_workflow(self, input: ExecuteWorkflowInput) -> Any:
-        require_single_input(input.args)
+        if not is_scheduled_run(input):
+            require_single_input(input.args)
         try:
             return await super().execute_workflow(input)
         except ActivityError as error:
             if is_cancelled_exception(error):
                 raise
             raise failure_to_application_error(to_deployment_failure(error)) from None
+
+
+def is_scheduled_run(input: ExecuteWorkflowInput) -> bool:
+    """Return whether a run has no input because a Temporal Schedule may start it; see decision 0190."""
+    return input.type.__name__ == SCHEDULED_WORKFLOW and not input.args
 
 
 def require_single_input(inputs: Sequence[Any]) -> None:

@@ -11,7 +11,7 @@ import sys
 from collections.abc import Iterator
 from contextlib import closing
 from pathlib import Path
-from typing import Any
+from typing import Any, Literal
 
 import httpx
 import psutil
@@ -19,6 +19,7 @@ from sqlalchemy import make_url
 from sqlalchemy.exc import SQLAlchemyError
 from sqlalchemy.ext.asyncio import create_async_engine
 
+from iarnet.backups.restic import INSTALL_HINT
 from iarnet.cli.doctor.docker import check_docker
 from iarnet.cli.doctor.kubernetes import check_cluster, check_mode
 from iarnet.cli.doctor.ports import check_ports
@@ -41,6 +42,7 @@ def run_doctor_checks(machine: DoctorCheckContext) -> Iterator[DoctorCheckResult
     yield _check_python(machine)
     yield _check_git(machine)
     yield _check_ssh(machine)
+    yield _check_restic(machine)
     yield _check_temporal(machine)
     yield from _check_envoy(machine)
     yield from _check_analyzer(machine)
@@ -112,6 +114,13 @@ def _check_ssh(machine: DoctorCheckContext) -> DoctorCheckResult:
     program = shutil.which("ssh", path=machine.environ.get("PATH"))
     fix = "" if program else "Install the OpenSSH client to reach Docker engines or repositories over SSH."
     return DoctorCheckResult(name="ssh", state="ok" if program else "warn", message=program or "not found", fix=fix)
+
+
+def _check_restic(machine: DoctorCheckContext) -> DoctorCheckResult:
+    program = shutil.which(machine.settings.backups.restic, path=machine.environ.get("PATH"))
+    state: Literal["ok", "warn"] = "ok" if program else "warn"
+    message = program or "not found, so every backup fails"
+    return DoctorCheckResult(name="restic", state=state, message=message, fix="" if program else INSTALL_HINT)
 
 
 def _check_envoy(machine: DoctorCheckContext) -> Iterator[DoctorCheckResult]:

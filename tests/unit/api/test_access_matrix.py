@@ -77,6 +77,7 @@ REQUESTS: dict[str, dict[str, Any]] = {
     "POST /api/v1/apps": {"url": "https://example.com/new.git"},
     "POST /api/v1/apps/{app}/bindings": {"resource": "{resource}"},
     "POST /api/v1/apps/{app}/bindings?copy_data": {"resource": "{resource}", "replaces": "db", "copy_data": True},
+    "POST /api/v1/backups": {"app": "{app}"},
     "POST /api/v1/replay": {"workflow_id": "{workflow_id}"},
     "POST /api/v1/services": {"name": "new", "endpoints": ["http://1.2.3.4"]},
     "POST /api/v1/services/call": {"service": "{service}"},
@@ -97,6 +98,7 @@ PARAMETERS = {
     "move_id": "0" * 12,
     "number": "1",
     "subject_kind": "group",
+    "target": "local",
     "volume": "data",
     # These are looked up within a project. Both projects are asked for the names of the caller's own.
     "name": f"{OWN}-secret",

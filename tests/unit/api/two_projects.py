@@ -20,6 +20,7 @@ from iarnet.models.provider import ProviderHealth, ProviderState
 from iarnet.models.source import GitSource, SourceSnapshot
 from iarnet.models.traffic import Endpoint, Route, RouteBackend, Service, ServiceTraffic
 from iarnet.models.volume import VolumeRecord
+from tests.backups import build_backup
 from tests.unit.api.conftest import COMMIT, TREE, WEB
 from tests.unit.api.recording_gateway import RecordingGateway
 
@@ -38,12 +39,17 @@ class Names:
     allocation_id: str = "00000000000c"
 
     @property
+    def backup_id(self) -> str:
+        return self.project.encode().hex().ljust(12, "0")
+
+    @property
     def by_parameter(self) -> dict[str, str]:
         """The value of each path parameter that is unique across projects."""
         app = f"{self.project}-app"
         return {
             "project": self.project,
             "app": app,
+            "backup_id": self.backup_id,
             "deployment_id": f"{app}.1",
             "host": f"{app}.localhost",
             "instance": f"iarnet-{app}-web-r1-0",
@@ -58,7 +64,7 @@ class Names:
     @property
     def markers(self) -> tuple[str, ...]:
         """The strings by which a response would reveal something of the project."""
-        return self.project, self.task_id, self.claim_id, self.allocation_id
+        return self.project, self.backup_id, self.task_id, self.claim_id, self.allocation_id
 
 
 async def create_project(context: ApiContext, admin: httpx.AsyncClient, project: str) -> Names:
@@ -77,6 +83,9 @@ async def create_project(context: ApiContext, admin: httpx.AsyncClient, project:
         context.resource_catalog, f"{project}-data", "redis", {}, project=project, actor="admin", now=context.clock()
     )
     await create_resource(context.store, data)
+    app = f"{project}-app"
+    await context.store.backups.add(build_backup(id=Names(project).backup_id, app=app, project=project))
+    await send("PUT", f"backup-schedules/{app}", {})
     await send("PUT", f"secrets/{project}-secret", {"value": "sesame"})
     await send("PUT", f"registries/{project}.example.com", {"username": project, "password": "x", "verify": False})
     await send("POST", "services", {"name": f"{project}-service", "endpoints": ["http://192.0.2.7"], "ttl_s": 60})

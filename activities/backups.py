@@ -1,0 +1,148 @@
+"""Activities that make backups, apply their schedules, and stop instances for them."""
+
+from temporalio import activity
+
+from activities.forced_kill import record_forced_kill
+from activities.heartbeat import auto_heartbeat
+from activities.instance_locks import InstanceLocks
+from iarnet.backups.inventory import load_data_instances
+from iarnet.backups.plans import build_backup, plan_backup
+from iarnet.backups.records import finish_backup
+from iarnet.backups.retention import select_expired
+from iarnet.backups.targets import BackupTargets
+from iarnet.backups.writer import BackupWriter
+from iarnet.errors import Conflict, NotFound
+from iarnet.gateway.base import Gateways
+from iarnet.managed.catalog import ResourceCatalog
+from iarnet.models.app import AppEvent
+from iarnet.models.backup import (
+    BackupPlan,
+    BackupRequest,
+    BackupResult,
+    BeginBackupInput,
+    FinishInput,
+    PauseInput,
+    SavePartInput,
+)
+from iarnet.models.backup_schedule import ScheduleTick
+from iarnet.models.backup_target import OpenTargetRequest
+from iarnet.monitoring.expected_events import ExpectEvents
+from iarnet.providers.base import Providers
+from iarnet.runtime import fault_injection
+from iarnet.store.base import Clock, Store
+
+
+class BackupActivities:
+    """Activities of `BackupApp`, `ScheduledBackup` and `OpenBackupTarget`."""
+
+    def __init__(
+        self, store: Store, targets: BackupTargets, writer: BackupWriter, catalog: ResourceCatalog, clock: Clock
+    ) -> None:
+        self._store = store
+        self._targets = targets
+        self._writer = writer
+        self._catalog = catalog
+        self._clock = clock
+        # An attempt that has timed out may still run when the next one starts.
+        self._locks = InstanceLocks()
+
+    @activity.defn
+    async def begin_backup(self, begin: BeginBackupInput) -> BackupPlan:
+        """Check a request, record its backup, and return its parts."""
+        run_id = activity.info().workflow_run_id or ""
+        backup = await build_backup(self._store, begin.request, run_id=run_id, actor=begin.actor, now=self._clock())
+        instances = await load_data_instances(self._store, self._catalog, backup.app)
+        plan = plan_backup(backup.id, instances, begin.request)
+        await self._store.backups.add(backup)
+        return plan
+
+    @activity.defn
+    async def check_backup_target(self, backup_id: str) -> None:
+        """Open a backup's target, so that no component is stopped for a backup that cannot be stored."""
+        async with auto_heartbeat():
+            await self._writer.open_target(await self._store.backups.get(backup_id))
+
+    @activity.defn
+    async def save_backup_part(self, part: SavePartInput) -> None:
+        """Store a dump or a volume."""
+        async with auto_heartbeat(), self._locks.get(part.backup_id):
+            await self._writer.save_part(await self._store.backups.get(part.backup_id), part.source)
+
+    @activity.defn
+    async def finish_backup(self, finish: FinishInput) -> BackupResult:
+        """Record the result of a backup."""
+        backup = await finish_backup(self._store, finish.id, finish.failure, self._clock())
+        return BackupResult(id=backup.id, app=backup.app, target=backup.target, size_bytes=backup.size_bytes)
+
+    @activity.defn
+    async def claim_scheduled_backup(self, tick: ScheduleTick) -> BackupRequest | None:
+        """Return the request for the backup that is due, or None if there is none or the application is stopped."""
+        holder = activity.info().workflow_run_id or ""
+        schedule = await self._store.backup_policies.claim_due_backup(tick.app, tick.started_at, holder)
+        if schedule is None or not await self._store.instances.list(app=tick.app):
+            return None
+        return BackupRequest(app=tick.app, target=schedule.target, stop=schedule.stop, cause="schedule")
+
+    @activity.defn
+    async def report_missed_backup(self, missed: AppEvent) -> None:
+        """Record that a scheduled backup could not begin."""
+        await self._store.events.add(missed)
+
+    @activity.defn
+    async def expire_backups(self, app: str) -> None:
+        """Mark the backups that an application's retention no longer keeps. One that is in use waits a turn."""
+        for schedule in await self._store.backup_policies.list_schedules(app=app):
+            for backup in select_expired(await self._store.backups.list_backups(app=app), schedule.retention):
+                try:
+                    await self._store.backups.begin_deletion(backup.id)
+                except (Conflict, NotFound) as error:
+                    activity.logger.info("backup %s not expired: %s", backup.id, error.message)
+
+    @activity.defn
+    async def open_backup_target(self, request: OpenTargetRequest) -> None:
+        """Open a target's repository, or initialize it, and record its ID."""
+        async with auto_heartbeat():
+            _, repository_id = await self._targets.open_for_writing(request.project, request.name)
+            await self._store.backup_policies.set_repository_id(request.project, request.name, repository_id)
+
+
+class PauseActivities:
+    """Activities that stop instances in place. `removal_locks` are the locks under which healing starts them."""
+
+    def __init__(
+        self,
+        store: Store,
+        providers: Providers,
+        gateways: Gateways,
+        expect_events: ExpectEvents,
+        removal_locks: InstanceLocks,
+        clock: Clock,
+    ) -> None:
+        self._store = store
+        self._providers = providers
+        self._gateways = gateways
+        self._expect_events = expect_events
+        self._removal_locks = removal_locks
+        self._clock = clock
+
+    @activity.defn
+    async def pause_instances(self, pause: PauseInput) -> None:
+        """Forbid healing to start the instances, then stop them in the reverse order, which is clients first."""
+        async with auto_heartbeat():
+            await self._store.backups.set_paused(pause.app, [i.instance for i in pause.instances], is_paused=True)
+            for target in reversed(pause.instances):
+                provider, name = self._providers.get(target.provider_id), target.instance
+                async with self._removal_locks.get(name), self._expect_events(target.provider_id, name, {"died"}):
+                    await self._gateways.get(target.provider_id).suspend_endpoint(name)
+                    if await provider.inspect(name) is None:
+                        continue
+                    if await provider.stop(name) and (spec := await self._store.instances.get_spec(name)):
+                        await record_forced_kill(self._store, spec, self._clock())
+                    if stopped := await provider.inspect(name):
+                        await self._store.instances.record(stopped)
+            fault_injection.crash_if_fault_armed("backup.paused")
+
+    @activity.defn
+    async def unpause_instances(self, pause: PauseInput) -> None:
+        """Allow the instances to be started again."""
+        await self._store.backups.set_paused(pause.app, [i.instance for i in pause.instances], is_paused=False)

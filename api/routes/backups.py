@@ -1,0 +1,249 @@
+"""Routes that make, list, verify, restore and delete backups."""
+
+from typing import Annotated
+
+from fastapi import APIRouter, Body, Path, Query, Request
+from pydantic import Field
+
+from api.context import ApiContext
+from api.deps import ContextDep, StarterDep
+from api.errors import error_responses
+from api.permissions import AccessDep, VisibleProjectsDep, authorize_resource, require
+from api.runs.starter import RunAccepted, WorkflowStarter
+from iarnet.backups.inventory import load_data_instances
+from iarnet.backups.plans import build_backup, check_restore, plan_backup, plan_restore
+from iarnet.errors import (
+    AlreadyExists,
+    ChangeInProgress,
+    ConfirmationRequired,
+    Conflict,
+    IarnetError,
+    InvalidComponent,
+    NotFound,
+    PrerequisiteMissing,
+)
+from iarnet.managed.creation import build_resource, create_resource
+from iarnet.models.access import Resource
+from iarnet.models.backup import (
+    BACKUP_ID_PATTERN,
+    BACKUP_WORKFLOW,
+    RESTORE_WORKFLOW,
+    Backup,
+    BackupId,
+    BackupOptions,
+    BackupRequest,
+    Restore,
+    RestoreRequest,
+    derive_record_id,
+)
+from iarnet.models.base import AppName, ComponentName, StrictBoolean, Value
+
+router = APIRouter(prefix="/api/v1", tags=["backups"])
+
+BackupIdPath = Annotated[str, Path(pattern=BACKUP_ID_PATTERN, examples=["3f9c1a7be204"])]
+_START_ERRORS = (NotFound, Conflict, ChangeInProgress, InvalidComponent, PrerequisiteMissing)
+
+
+class BackupList(Value):
+    """Backups, newest first."""
+
+    backups: list[Backup]
+
+
+class RestoreList(Value):
+    """Restores and verifications, newest first."""
+
+    restores: list[Restore]
+
+
+class BackupRunAccepted(Value):
+    """A started run. `id` is that of the backup or restore, which is listed as soon as the run has begun."""
+
+    id: BackupId
+    app: AppName
+    run: RunAccepted
+
+
+class RestoreOptions(Value):
+    """Where to restore a backup."""
+
+    into: AppName | None = Field(
+        default=None,
+        description="The application or resource that gets the data; by default the one that it came from. For the "
+        "backup of a resource, an unused name creates a resource with the same type and settings.",
+    )
+    components: tuple[ComponentName, ...] = Field(default=(), max_length=100, description="By default, all.")
+    replace: StrictBoolean = Field(default=False, description="Confirms that existing data is replaced.")
+
+
+@router.get(
+    "/backups",
+    operation_id="listBackups",
+    summary="List backups",
+    responses=error_responses(NotFound),
+    dependencies=[require("backup.read", "backup")],
+)
+async def list_backups(context: ContextDep, projects: VisibleProjectsDep, app: AppName | None = None) -> BackupList:
+    """Return all backups, or those of one application or resource, including deleted ones."""
+    return BackupList(backups=await context.store.backups.list_backups(projects, app=app))
+
+
+@router.post(
+    "/backups",
+    operation_id="createBackup",
+    summary="Back up an application or a resource",
+    status_code=202,
+    responses=error_responses(*_START_ERRORS),
+    dependencies=[require("backup.create", "app")],
+)
+async def create_backup(
+    body: Annotated[BackupOptions, Body(examples=[{"app": "main"}, {"app": "shop", "target": "offsite"}])],
+    context: ContextDep,
+    access: AccessDep,
+    starter: StarterDep,
+) -> BackupRunAccepted:
+    """Start a backup. It holds the application's lock, so no deployment can run at the same time."""
+    await access.authorize("app", body.app)
+    store, request = context.store, BackupRequest(**dict(body))
+    checked = await build_backup(store, request, run_id="0" * 12, actor=starter.actor, now=context.clock())
+    plan_backup(checked.id, await load_data_instances(store, context.resource_catalog, body.app), request)
+    run = await starter.start_locked(BACKUP_WORKFLOW, request, body.app, "backup")
+    return BackupRunAccepted(id=derive_record_id(run.run_id), app=body.app, run=run)
+
+
+@router.get(
+    "/backups/{backup_id}",
+    operation_id="getBackup",
+    summary="Get a backup",
+    responses=error_responses(NotFound),
+    dependencies=[require("backup.read", "backup")],
+)
+async def get_backup(backup_id: BackupIdPath, context: ContextDep) -> Backup:
+    """Return a backup with its parts."""
+    return await context.store.backups.get(backup_id)
+
+
+@router.delete(
+    "/backups/{backup_id}",
+    operation_id="deleteBackup",
+    summary="Delete a backup",
+    status_code=202,
+    responses=error_responses(NotFound, Conflict),
+    dependencies=[require("backup.manage", "backup")],
+)
+async def delete_backup(
+    backup_id: BackupIdPath,
+    context: ContextDep,
+    record_only: Annotated[bool, Query(description="Leave the data in the target, for one that is lost.")] = False,
+) -> Backup:
+    """Mark a backup for deletion. It is listed as `deleting` until its data has been removed from the target."""
+    backup = await context.store.backups.begin_deletion(backup_id)
+    if record_only:
+        await context.store.backups.delete(backup_id)
+    return backup
+
+
+@router.post(
+    "/backups/{backup_id}/verify",
+    operation_id="verifyBackup",
+    summary="Verify a backup",
+    status_code=202,
+    responses=error_responses(*_START_ERRORS),
+    dependencies=[require("backup.create", "backup")],
+)
+async def verify_backup(backup_id: BackupIdPath, context: ContextDep, starter: StarterDep) -> BackupRunAccepted:
+    """Restore a backup into a scratch instance and check its health. The application's data is not touched.
+
+    If the application is stopped or deleted, the backup is only read and compared with its checksums.
+    """
+    backup = await context.store.backups.get(backup_id)
+    request = RestoreRequest(app=backup.app, backup_id=backup_id, verify_only=True)
+    await check_restore(context.store, request)
+    return await _start_restore(starter, request)
+
+
+@router.post(
+    "/backups/{backup_id}/restore",
+    operation_id="restoreBackup",
+    summary="Restore a backup",
+    status_code=202,
+    responses=error_responses(*_START_ERRORS, ConfirmationRequired, AlreadyExists),
+    dependencies=[require("backup.restore", "backup")],
+)
+async def restore_backup(
+    backup_id: BackupIdPath,
+    body: Annotated[RestoreOptions, Body(examples=[{"replace": True}, {"into": "main-copy"}])],
+    http_request: Request,
+    context: ContextDep,
+    starter: StarterDep,
+) -> BackupRunAccepted:
+    """Verify a backup, back up the current data, and replace it. The backup stays within its project.
+
+    Creating a resource also needs the permission `resource.create`.
+    """
+    store = context.store
+    backup = await store.backups.get(backup_id)
+    backup.require_complete()
+    request = RestoreRequest(app=body.into or backup.app, backup_id=backup_id, components=body.components)
+    projects, name = frozenset({backup.project}), request.app
+    is_app = any(each.name == name for each in await store.apps.list(projects))
+    if not (is_app or any(each.name == name for each in await store.resources.list_resources(projects))):
+        await authorize_resource(http_request, "resource.create", Resource(kind="backup", name=backup_id))
+        return await _restore_as_new(context, starter, backup, request)
+    if is_app and (await store.apps.get(name)).revision:
+        await plan_restore(store, context.resource_catalog, request)
+    await check_restore(store, request)
+    if not body.replace:
+        hint = "Confirm with --yes (API: `replace`), or restore under a new name with --as."
+        raise ConfirmationRequired(f"This replaces the data of {name}.", where=name, hint=hint)
+    return await _start_restore(starter, request)
+
+
+@router.get(
+    "/restores",
+    operation_id="listRestores",
+    summary="List restores and verifications",
+    responses=error_responses(NotFound),
+    dependencies=[require("backup.read", "backup")],
+)
+async def list_restores(
+    context: ContextDep, projects: VisibleProjectsDep, backup: BackupId | None = None
+) -> RestoreList:
+    """Return all restores and verifications, or those of one backup. They are deleted with their backup."""
+    return RestoreList(restores=await context.store.backups.list_restores(projects, backup_id=backup))
+
+
+async def _restore_as_new(
+    context: ApiContext, starter: WorkflowStarter, backup: Backup, request: RestoreRequest
+) -> BackupRunAccepted:
+    """Store a resource like the backup's origin, and start the restore, which deploys it."""
+    store, name, origin = context.store, request.app, backup.resource
+    if origin is None:
+        hint = f"Deploy the same repository with `--name {name}` first, then restore the backup into it."
+        raise NotFound(f"Project {backup.project} has no application {name}.", where=name, hint=hint)
+    resource = build_resource(
+        context.resource_catalog,
+        name,
+        origin.type,
+        origin.settings,
+        project=backup.project,
+        actor=starter.actor,
+        now=context.clock(),
+    )
+    try:
+        await create_resource(store, resource)
+    except ConfirmationRequired as error:
+        hint = f"Choose another name with --as, or delete the volumes that `iarnet volumes ls {name}` lists."
+        raise Conflict(error.message, where=name, hint=hint) from error
+    try:
+        await check_restore(store, request)
+        return await _start_restore(starter, request)
+    except IarnetError:
+        await store.resources.delete(name)
+        raise
+
+
+async def _start_restore(starter: WorkflowStarter, request: RestoreRequest) -> BackupRunAccepted:
+    cause = "verify" if request.verify_only else "restore"
+    run = await starter.start_locked(RESTORE_WORKFLOW, request, request.app, cause)
+    return BackupRunAccepted(id=derive_record_id(run.run_id), app=request.app, run=run)

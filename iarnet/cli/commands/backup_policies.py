@@ -1,0 +1,118 @@
+"""The `backups targets`, `backups schedule` and `backups schedules` commands."""
+
+from typing import Annotated, Any
+
+import typer
+
+from iarnet.cli.arguments import YesOption, confirm_action, validate_app_name
+from iarnet.cli.commands.backups import NameArgument, StopOption, TargetOption, format_time
+from iarnet.cli.session import get_session
+
+_TargetArgument = Annotated[str, typer.Argument(metavar="TARGET", help="The target's name.", show_default=False)]
+_SCHEDULE_COLUMNS = ("name", "every", "next", "target", "keeps")
+_SCHEDULE_FIELDS = ("every_hours", "at", "target", "stop")
+_OPEN_TIMEOUT_S = 900.0
+
+
+def list_targets(ctx: typer.Context) -> None:
+    """List backup targets."""
+    session = get_session(ctx)
+    found = session.client.get("backup-targets")
+    if session.output.json:
+        return session.output.print_json(found)
+    rows = [(each["name"], each["kind"], each["location"]) for each in found["targets"]]
+    projects = [each["project"] for each in found["targets"]]
+    return session.output.print_project_table(("name", "kind", "location"), rows, projects)
+
+
+def add_target(
+    ctx: typer.Context,
+    name: _TargetArgument,
+    location: Annotated[
+        str,
+        typer.Argument(
+            metavar="LOCATION", help="An absolute path on the node, or https://HOST/BUCKET.", show_default=False
+        ),
+    ],
+    access_key: Annotated[
+        str | None, typer.Option(metavar="SECRET", help="The secret with the access key ID.")
+    ] = None,
+    secret_key: Annotated[str | None, typer.Option(metavar="SECRET", help="The secret with the secret key.")] = None,
+    region: Annotated[str, typer.Option(metavar="NAME", help="The bucket's region.", show_default=False)] = "",
+    key: Annotated[
+        str | None, typer.Option(metavar="SECRET", help="The secret with the repository's password.")
+    ] = None,
+) -> None:
+    """Add a directory or an S3 bucket as a backup target."""
+    session = get_session(ctx)
+    secrets = {"access_key_secret": access_key, "secret_key_secret": secret_key, "key_secret": key}
+    body = {"name": name, "location": location, "region": region, **secrets}
+    added = session.client.post("backup-targets", body=body, within_s=_OPEN_TIMEOUT_S)
+    session.output.print_result(added, f"Added the backup target {name}.")
+    if not key:
+        session.output.print_note(f"Keep its key away from this node: `iarnet backups targets key {name}`.")
+
+
+def remove_target(ctx: typer.Context, name: _TargetArgument, yes: YesOption = False) -> None:
+    """Remove a backup target that holds no backup."""
+    session = get_session(ctx)
+    confirm_action(session, f"Remove the backup target {name}?", yes=yes)
+    session.client.delete("backup-targets", name)
+    session.output.print_result({"name": name, "removed": True}, f"Removed the backup target {name}.")
+
+
+def show_key(ctx: typer.Context, name: _TargetArgument) -> None:
+    """Print the password of a target's restic repository."""
+    session = get_session(ctx)
+    found = session.client.post("backup-targets", name, "key")
+    session.output.print_result(found, found["key"])
+
+
+def list_schedules(ctx: typer.Context) -> None:
+    """List backup schedules."""
+    session = get_session(ctx)
+    found = session.client.get("backup-schedules")
+    if session.output.json or not found["schedules"]:
+        return session.output.print_result(found, "No schedules. Set one with `iarnet backups schedule NAME`.")
+    projects = [each["project"] for each in found["schedules"]]
+    return session.output.print_project_table(_SCHEDULE_COLUMNS, map(_row, found["schedules"]), projects)
+
+
+def set_schedule(
+    ctx: typer.Context,
+    name: NameArgument,
+    every: Annotated[int | None, typer.Option(metavar="HOURS", help="Hours between backups; at first 24.")] = None,
+    at: Annotated[str | None, typer.Option(metavar="HH:MM", help="The time of one backup, in UTC.")] = None,
+    target: TargetOption = None,
+    stop: StopOption = None,
+    keep_last: Annotated[int | None, typer.Option(metavar="N", help="Keep the newest backups.")] = None,
+    keep_daily: Annotated[int | None, typer.Option(metavar="N", help="Keep one backup for each of N days.")] = None,
+    keep_weekly: Annotated[int | None, typer.Option(metavar="N", help="Keep one for each of N weeks.")] = None,
+    keep_monthly: Annotated[int | None, typer.Option(metavar="N", help="Keep one for each of N months.")] = None,
+    off: Annotated[bool, typer.Option("--off", help="Make no more backups. The existing ones stay.")] = False,
+) -> None:
+    """Back up an application or a resource regularly.
+
+    Options that are not given keep their values.
+    """
+    session = get_session(ctx)
+    existing = session.client.get("backup-schedules", app=validate_app_name(name))["schedules"]
+    current: dict[str, Any] = existing[0] if existing else {}
+    given = _drop_unset({"every_hours": every, "at": at, "target": target, "stop": stop})
+    kept = _drop_unset({"last": keep_last, "daily": keep_daily, "weekly": keep_weekly, "monthly": keep_monthly})
+    body = {field: current[field] for field in _SCHEDULE_FIELDS if field in current} | given
+    body |= {"enabled": not off, "retention": current.get("retention", {}) | kept}
+    saved = session.client.put("backup-schedules", name, body=body)
+    if session.output.json:
+        return session.output.print_json(saved)
+    return session.output.print_table(_SCHEDULE_COLUMNS, [_row(saved)])
+
+
+def _drop_unset(values: dict[str, Any]) -> dict[str, Any]:
+    return {key: value for key, value in values.items() if value is not None}
+
+
+def _row(schedule: dict[str, Any]) -> tuple[str, ...]:
+    keeps = ", ".join(f"{count} {rule}" for rule, count in schedule["retention"].items() if count)
+    every = f"{schedule['every_hours']} h" if schedule["enabled"] else "off"
+    return (schedule["app"], every, format_time(schedule["next_due_at"]), schedule["target"], keeps)

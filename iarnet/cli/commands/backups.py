@@ -1,0 +1,194 @@
+"""The `backups` commands."""
+
+import time
+from typing import Annotated, Any
+
+import typer
+
+from iarnet.cli.arguments import YesOption, confirm_action, validate_app_name, validate_component_name
+from iarnet.cli.output import colorize_status
+from iarnet.cli.progress import wait_for_run
+from iarnet.cli.session import CliSession, get_session
+from iarnet.errors import Cancelled, ConfirmationRequired, NotFound, error_from_details
+
+NameArgument = Annotated[
+    str, typer.Argument(metavar="NAME", help="An application or a resource.", show_default=False)
+]
+TargetOption = Annotated[str | None, typer.Option("--target", metavar="TARGET", help="Where to store the backups.")]
+StopOption = Annotated[
+    bool | None,
+    typer.Option(
+        "--stop/--no-stop",
+        help="Stop a component while its volumes are copied. By default, only resources and databases are stopped.",
+        show_default=False,
+    ),
+]
+_IdArgument = Annotated[str, typer.Argument(metavar="BACKUP", help="Its ID.", show_default=False)]
+_ComponentsOption = Annotated[
+    list[str] | None, typer.Option("--component", metavar="COMPONENT", help="Only this component. Repeatable.")
+]
+_COLUMNS = ("id", "name", "created", "cause", "target", "size", "status", "verified")
+_CHECKS = {
+    "checksum": "its data is intact, but nothing runs that could try it",
+    "files": "its files are intact and were extracted",
+    "health": "a scratch instance became healthy with its data",
+}
+_DELETION_WAIT_S, _POLL_INTERVAL_S = 120.0, 0.5
+
+
+def list_backups(
+    ctx: typer.Context,
+    name: Annotated[
+        str, typer.Argument(metavar="NAME", help="List only this application's or resource's.", show_default=False)
+    ] = "",
+) -> None:
+    """List backups, newest first."""
+    session = get_session(ctx)
+    found = session.client.get("backups", app=validate_app_name(name) if name else None)
+    if session.output.json or not found["backups"]:
+        return session.output.print_result(found, "No backups. Make one with `iarnet backups create NAME`.")
+    projects = [backup["project"] for backup in found["backups"]]
+    return session.output.print_project_table(_COLUMNS, map(_row, found["backups"]), projects)
+
+
+def show_backup(ctx: typer.Context, backup: _IdArgument) -> None:
+    """Show a backup with its parts and restores."""
+    session, found = get_session(ctx), get_session(ctx).client.get("backups", backup)
+    restores = session.client.get("restores", backup=backup)["restores"]
+    if session.output.json:
+        return session.output.print_json(found | {"restores": restores})
+    session.output.print_table(_COLUMNS, [_row(found)])
+    if found["failure"]:
+        session.output.print_text(f"{found['failure']['message']} {found['failure']['hint']}", style="red")
+    for part in found["parts"]:
+        stream, subject = part["stream"], part["volume"] or f"dump of {part['component']}"
+        session.output.print_text(f"{subject}: /{stream['path']} in the restic snapshot {stream['snapshot']}")
+    for each in restores:
+        action = "verification" if each["verify_only"] else f"restore into {each['app']}"
+        outcome = f"{each['status']}: {each['failure']['message']}" if each["failure"] else each["status"]
+        session.output.print_text(f"{format_time(each['created_at'])} {action} {outcome}")
+    return None
+
+
+def create_backup(
+    ctx: typer.Context,
+    name: NameArgument,
+    target: TargetOption = None,
+    components: _ComponentsOption = None,
+    stop: StopOption = None,
+) -> None:
+    """Back up an application or a resource now."""
+    session = get_session(ctx)
+    body = {"app": validate_app_name(name), "target": target, "components": _validate(components), "stop": stop}
+    started = session.client.post("backups", body=body)
+    _wait(session, started, f"Backing up {name}")
+    backup = session.client.get("backups", started["id"])
+    size = _format_size(backup["size_bytes"])
+    session.output.print_result(backup, f"Backed up {name} to {backup['target']} as {backup['id']} ({size}).")
+    for part in (each for each in backup["parts"] if not each["is_consistent"]):
+        warning = f"warning: files in {part['volume']} changed during the copy. Stop its writers, or pass --stop."
+        session.output.print_note(warning, style="yellow")
+
+
+def verify_backup(ctx: typer.Context, backup: _IdArgument) -> None:
+    """Restore a backup into a scratch instance and check its health."""
+    session = get_session(ctx)
+    started = session.client.post("backups", backup, "verify")
+    _wait(session, started, f"Verifying {backup}")
+    _print_restore(session, backup, started["id"], f"Verified backup {backup}.")
+
+
+def restore_backup(
+    ctx: typer.Context,
+    backup: _IdArgument,
+    into: Annotated[
+        str | None, typer.Option("--as", metavar="NAME", help="Restore into a new resource, or another application.")
+    ] = None,
+    components: _ComponentsOption = None,
+    yes: YesOption = False,
+) -> None:
+    """Restore a backup in place, or under another name.
+
+    The backup is verified and the current data is backed up before anything is replaced.
+    """
+    session = get_session(ctx)
+    body = {"into": validate_app_name(into) if into else None, "components": _validate(components)}
+    try:
+        started = session.client.post("backups", backup, "restore", body=body)
+    except ConfirmationRequired as error:
+        confirm_action(session, f"Replace the data of {error.where} with backup {backup}?", yes=yes)
+        started = session.client.post("backups", backup, "restore", body=body | {"replace": True})
+    _wait(session, started, f"Restoring {backup} into {started['app']}")
+    _print_restore(session, backup, started["id"], f"Restored backup {backup} into {started['app']}.")
+
+
+def delete_backup(
+    ctx: typer.Context,
+    backup: _IdArgument,
+    record_only: Annotated[
+        bool, typer.Option("--record-only", help="Leave the data in the target, for one that is lost.")
+    ] = False,
+    yes: YesOption = False,
+) -> None:
+    """Delete a backup and its data."""
+    session = get_session(ctx)
+    found = session.client.get("backups", backup)
+    confirm_action(session, f"Delete the backup of {found['app']} from {format_time(found['created_at'])}?", yes=yes)
+    found = session.client.delete("backups", backup, record_only=record_only)
+    deadline = time.monotonic() + _DELETION_WAIT_S
+    while not found["failure"] and time.monotonic() < deadline:
+        try:
+            found = session.client.get("backups", backup)
+        except NotFound:
+            return session.output.print_result({"id": backup, "removed": True}, f"Deleted backup {backup}.")
+        time.sleep(_POLL_INTERVAL_S)
+    if found["failure"]:
+        session.output.print_note("The deletion is retried. To give up the data, pass --record-only.")
+        raise error_from_details(found["failure"])
+    text = f"Backup {backup} is deleted once its target is idle. Follow it with `iarnet backups ls`."
+    return session.output.print_result({"id": backup, "removed": False}, text)
+
+
+def format_time(timestamp: str | None) -> str:
+    """Format a timestamp of the API to the minute, or None as a dash."""
+    return f"{timestamp[:10]} {timestamp[11:16]} UTC" if timestamp else "-"
+
+
+def _wait(session: CliSession, started: dict[str, Any], action: str) -> None:
+    """Wait for a run, and raise the error that it failed with."""
+    run, app = started["run"], started["app"]
+    session.output.print_note(f"{action}. It continues after Ctrl+C; `iarnet cancel {app}` cancels it.")
+    progress = wait_for_run(session, run)
+    if progress["status"] == "cancelled":
+        raise Cancelled("It was cancelled.", where=app, hint=f"See `iarnet backups ls {app}`.")
+    if progress["failure"]:
+        raise error_from_details(progress["failure"])
+
+
+def _print_restore(session: CliSession, backup: str, id: str, headline: str) -> None:
+    restore = next(each for each in session.client.get("restores", backup=backup)["restores"] if each["id"] == id)
+    if restore["failure"]:
+        raise error_from_details(restore["failure"])
+    lines = [headline, *(f"{check['component']}: {_CHECKS[check['level']]}" for check in restore["checks"])]
+    if previous := restore["previous_backup_id"]:
+        lines.append(f"To undo it, run `iarnet backups restore {previous}`.")
+    session.output.print_result(restore, "\n".join(lines))
+    for note in restore["notes"]:
+        session.output.print_note(f"warning: {note}", style="yellow")
+
+
+def _validate(components: list[str] | None) -> list[str]:
+    return [validate_component_name(each) for each in components or ()]
+
+
+def _row(backup: dict[str, Any]) -> tuple[Any, ...]:
+    return (
+        *(backup["id"], backup["app"], format_time(backup["created_at"]), backup["cause"], backup["target"]),
+        *(_format_size(backup["size_bytes"]), colorize_status(backup["status"]), format_time(backup["verified_at"])),
+    )
+
+
+def _format_size(size_bytes: int) -> str:
+    from iarnet.models.quantity import format_size
+
+    return format_size(size_bytes)

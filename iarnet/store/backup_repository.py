@@ -1,0 +1,116 @@
+"""The interfaces of the storage of backups, restores, targets and schedules."""
+
+from collections.abc import Callable, Collection
+from datetime import datetime
+from typing import Protocol
+
+from iarnet.models.backup import Backup, BackupStatus, Restore
+from iarnet.models.backup_schedule import BackupSchedule
+from iarnet.models.backup_target import BackupTarget
+from iarnet.models.project import ProjectFilter
+
+
+class BackupRepository(Protocol):
+    """Backups and their restores. An application's name stays with its project while it has backups."""
+
+    async def add(self, backup: Backup) -> Backup:
+        """Store a backup unless its ID exists, and return the stored one. Raises `NotFound` without its target."""
+        ...
+
+    async def get(self, id: str) -> Backup:
+        """Return a backup. Raises `NotFound`."""
+        ...
+
+    async def list_backups(
+        self, projects: ProjectFilter = None, *, app: str | None = None, status: BackupStatus | None = None
+    ) -> list[Backup]:
+        """Return backups, newest first."""
+        ...
+
+    async def update(self, id: str, change: Callable[[Backup], Backup]) -> Backup:
+        """Replace a backup with the result of a pure function, atomically, and return it. Raises `NotFound`."""
+        ...
+
+    async def begin_deletion(self, id: str) -> Backup:
+        """Give a backup the status `deleting`, and return it.
+
+        Raises:
+            NotFound: It does not exist.
+            Conflict: It is running, or an open restore needs it.
+        """
+        ...
+
+    async def delete(self, id: str) -> None:
+        """Delete the records of a backup and its restores, if they exist."""
+        ...
+
+    async def add_restore(self, restore: Restore) -> Restore:
+        """Store a restore unless its ID exists, and return the stored one.
+
+        Raises:
+            NotFound: The backup does not exist.
+            Conflict: The backup is incomplete or is being deleted.
+        """
+        ...
+
+    async def get_restore(self, id: str) -> Restore:
+        """Return a restore. Raises `NotFound`."""
+        ...
+
+    async def list_restores(
+        self, projects: ProjectFilter = None, *, backup_id: str | None = None, is_open: bool | None = None
+    ) -> list[Restore]:
+        """Return restores, newest first. An open one is running or still has scratch volumes."""
+        ...
+
+    async def update_restore(self, id: str, change: Callable[[Restore], Restore]) -> Restore:
+        """Replace a restore with the result of a pure function, atomically, and return it. Raises `NotFound`."""
+        ...
+
+    async def set_paused(self, app: str, instances: Collection[str], *, is_paused: bool) -> None:
+        """Forbid or allow healing to start instances. The application's next change allows it too."""
+        ...
+
+    async def is_paused(self, app: str, instance: str) -> bool:
+        """Return whether an instance must stay stopped."""
+        ...
+
+
+class BackupPolicyRepository(Protocol):
+    """The targets that users have added, and schedules. A schedule is deleted with its application."""
+
+    async def add_target(self, target: BackupTarget) -> None:
+        """Store a target. Raises `AlreadyExists` for its name or location, and `NotFound` without its project."""
+        ...
+
+    async def get_target(self, project: str, name: str) -> BackupTarget:
+        """Return a target. Raises `NotFound`."""
+        ...
+
+    async def list_targets(self, projects: ProjectFilter = None) -> list[BackupTarget]:
+        """Return the targets, ordered by project and name."""
+        ...
+
+    async def set_repository_id(self, project: str, name: str, repository_id: str) -> None:
+        """Record the repository of a target. Raises `NotFound`."""
+        ...
+
+    async def delete_target(self, project: str, name: str) -> None:
+        """Delete a target. Raises `NotFound`, or `Conflict` if a backup or an enabled schedule uses it."""
+        ...
+
+    async def save_schedule(self, schedule: BackupSchedule, *, replace: bool = True) -> BackupSchedule:
+        """Store a schedule, and return the stored one. An existing one keeps its `last_due_at`.
+
+        Raises:
+            NotFound: The application or the target does not exist.
+        """
+        ...
+
+    async def list_schedules(self, projects: ProjectFilter = None, *, app: str | None = None) -> list[BackupSchedule]:
+        """Return the schedules, ordered by application."""
+        ...
+
+    async def claim_due_backup(self, app: str, now: datetime, holder: str) -> BackupSchedule | None:
+        """Return an enabled schedule if its latest due time is unclaimed, or is claimed by `holder`, and claim it."""
+        ...

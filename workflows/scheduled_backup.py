@@ -1,0 +1,78 @@
+"""The `ScheduledBackup` workflow. Workflow ID: `backup-schedule.{app}.run-{time}`, from a Temporal Schedule."""
+
+from datetime import timedelta
+
+from temporalio import workflow
+from temporalio.exceptions import ChildWorkflowError, WorkflowAlreadyStartedError
+
+from activities.backups import BackupActivities
+from activities.errors import failure_to_application_error, to_deployment_failure
+from activities.options import LOCAL_ACTIVITY_OPTIONS, WORKFLOW_TASK_TIMEOUT
+from iarnet.errors import ChangeInProgress
+from iarnet.models.access import ACTOR_MEMO_KEY, SYSTEM_ACTOR
+from iarnet.models.app import AppEvent
+from iarnet.models.backup import BACKUP_WORKFLOW, BackupRequest
+from iarnet.models.backup_schedule import SCHEDULE_ID_PREFIX, ScheduleTick
+from iarnet.models.deployment import DeploymentFailure
+from workflows.runtime.cancellation import raise_if_cancelled
+from workflows.runtime.search_attributes import set_search_attributes
+from workflows.runtime.workflow_id import require_workflow_id
+
+_LOCK_RETRY_INTERVAL = timedelta(seconds=30)
+_LOCK_ATTEMPTS = 100
+
+
+@workflow.defn
+class ScheduledBackup:
+    """Workflow that makes the backup which is due according to the store, and then applies the retention.
+
+    It has no input, and anyone who reaches Temporal can start it. All but one run per due time do nothing
+    (decision 0190).
+    """
+
+    @workflow.run
+    async def run(self) -> None:
+        """Back up the application that the workflow ID names, if that is due."""
+        require_workflow_id(f"{SCHEDULE_ID_PREFIX}*")
+        info = workflow.info()
+        app = info.workflow_id.split(".")[1]
+        # The activity's worker validates the name. An error here would retry the workflow task forever.
+        tick = ScheduleTick.model_construct(app=app, started_at=info.workflow_start_time)
+        request = await workflow.execute_local_activity_method(
+            BackupActivities.claim_scheduled_backup, tick, **LOCAL_ACTIVITY_OPTIONS
+        )
+        if request is None:
+            return
+        set_search_attributes(app=app)
+        failure = await self._back_up(request)
+        await workflow.execute_local_activity_method(BackupActivities.expire_backups, app, **LOCAL_ACTIVITY_OPTIONS)
+        if failure:
+            message = f"the scheduled backup was missed: {failure.message}"
+            missed = AppEvent(time=workflow.now(), app=app, kind="backup.missed", message=message)
+            await workflow.execute_local_activity_method(
+                BackupActivities.report_missed_backup, missed, **LOCAL_ACTIVITY_OPTIONS
+            )
+            raise failure_to_application_error(failure)
+
+    async def _back_up(self, request: BackupRequest) -> DeploymentFailure | None:
+        """Run `BackupApp` as soon as the application's lock is free. Return why there is no backup, or None."""
+        for _ in range(_LOCK_ATTEMPTS):
+            try:
+                await workflow.execute_child_workflow(
+                    BACKUP_WORKFLOW,
+                    request,
+                    id=f"change.{request.app}",
+                    memo={ACTOR_MEMO_KEY: SYSTEM_ACTOR},
+                    task_timeout=WORKFLOW_TASK_TIMEOUT,
+                    parent_close_policy=workflow.ParentClosePolicy.ABANDON,
+                    static_summary=f"back up {request.app}",
+                )
+            except WorkflowAlreadyStartedError:
+                await workflow.sleep(_LOCK_RETRY_INTERVAL)
+            except ChildWorkflowError as error:
+                raise_if_cancelled()
+                return to_deployment_failure(error)
+            else:
+                return None
+        message = f"Another change of {request.app} did not end in time."
+        return DeploymentFailure(code=ChangeInProgress.__name__, message=message, hint="Make a backup by hand.")
