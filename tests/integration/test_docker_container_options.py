@@ -147,6 +147,16 @@ async def test_uses_stop_signal_and_grace_period(harness: DockerHarness) -> None
     await eventually(lambda: _has_logged(harness, name, "interrupted"), "it received its stop signal")
 
 
+async def test_stop_signal_reaches_a_program_that_dropped_its_privileges(harness: DockerHarness) -> None:
+    script = "trap 'echo flushed; exit' TERM; echo ready; while :; do sleep 0.05; done"
+    command = ("su", "-s", "/bin/sh", "nobody", "-c", script)
+    spec = instance_spec(harness, "database", capabilities=("SETGID", "SETUID"), command=command)
+    await harness.provider.deploy(spec)
+    await eventually(lambda: _has_logged(harness, spec.name, "ready"), "it is ready")
+    await harness.provider.restart(spec.name)
+    await eventually(lambda: _has_logged(harness, spec.name, "flushed"), "it received its stop signal")
+
+
 async def test_rejects_unknown_runtime(harness: DockerHarness) -> None:
     with pytest.raises(ProviderRefused, match="no-such-runtime"):
         await _run_to_completion(harness, container=ContainerOptions(runtime="no-such-runtime"))

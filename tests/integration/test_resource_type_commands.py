@@ -53,7 +53,7 @@ class Server:
         run_docker("volume", "create", "--label", label, self.name)
         options = ["--name", self.name, "--label", label, "--init", "--cap-drop=ALL"]
         options += ["--security-opt=no-new-privileges", f"--memory={component.resources.memory_bytes}"]
-        options += [f"--cap-add={capability}" for capability in component.capabilities]
+        options += [f"--cap-add={capability}" for capability in (*component.capabilities, "KILL")]
         options += [f"--env={each.name}={(each.value or '').replace('{secret}', password)}" for each in component.env]
         options += [f"--volume={self.name}:{volume.path}" for volume in component.volumes]
         run_docker("run", "--detach", *options, component.image or "", *component.command or ())

@@ -181,7 +181,7 @@ def _host_config(
             if p.host_port
         },
         "CapDrop": ["ALL"],
-        "CapAdd": list(spec.capabilities),
+        "CapAdd": _list_capabilities(spec),
         "SecurityOpt": ["no-new-privileges"],
         **_runtime_options(spec.container),
         "Memory": memory,
@@ -263,6 +263,16 @@ def _network_options(spec: InstanceSpec, names: DockerNames, addresses: Mapping[
         "DnsSearch": list(options.dns_search),
         "DnsOptions": list(options.dns_options),
     }
+
+
+def _list_capabilities(spec: InstanceSpec) -> list[str]:
+    """Return the capabilities to add, with KILL if the program may switch to another user.
+
+    The init process stays root. Without KILL, it cannot forward the stop signal and exits, which kills the program.
+    SETUID already allows signaling every process in the container.
+    """
+    needs_kill = spec.container.init and "SETUID" in spec.capabilities and "KILL" not in spec.container.cap_drop
+    return list(dict.fromkeys((*spec.capabilities, *(("KILL",) if needs_kill else ()))))
 
 
 def _runtime_options(options: ContainerOptions) -> dict[str, Any]:
