@@ -369,9 +369,12 @@ def walk_roots(roots: Sequence[str]) -> Iterator[tuple[Entry, int]]:
         RefusalError: There is a device file, which no helper could create.
     """
     links: dict[tuple[int, int], str] = {}
-    pending = [(root, str(number)) for number, root in enumerate(roots)][::-1]
+    pending = [iter([(root, str(number)) for number, root in enumerate(roots)])]
     while pending:
-        location, path = pending.pop()
+        if (current := next(pending[-1], None)) is None:
+            pending.pop()
+            continue
+        location, path = current
         descriptor = -1
         try:
             try:
@@ -384,11 +387,15 @@ def walk_roots(roots: Sequence[str]) -> Iterator[tuple[Entry, int]]:
                     raise
                 continue
             if entry:
-                pending += [(f"{location}/{name}", f"{path}/{name}") for name in reversed(entry.get("names", ()))]
+                pending.append(_list_children(location, path, entry.get("names", ())))
                 yield entry, descriptor
         finally:
             if descriptor >= 0:
                 os.close(descriptor)
+
+
+def _list_children(location: str, path: str, names: Sequence[str]) -> Iterator[tuple[str, str]]:
+    return ((f"{location}/{name}", f"{path}/{name}") for name in names)
 
 
 def _describe(location: str, path: str, status: os.stat_result, links: dict[tuple[int, int], str]) -> Entry | None:

@@ -31,7 +31,7 @@ IsRunOpen = Callable[[str, str], Awaitable[bool]]
 """Returns whether the run with this workflow ID and run ID is still running."""
 
 _CAPABILITIES = ("CHOWN", "DAC_OVERRIDE", "FOWNER", "FSETID")
-_RESOURCES = Resources(cpu_millis=100, memory_bytes=128 * MIB)
+_RESOURCES = Resources(cpu_millis=100, memory_bytes=256 * MIB)
 
 log = structlog.get_logger()
 

@@ -173,7 +173,7 @@ def test_database_moves_from_docker_to_kubernetes(cluster: Cluster, kube: Kubern
         stack.enter_context(link_hosts(kube, controller.host))
         stack.enter_context(forward_loopback_port(controller.host, int(kube.registry.rpartition(":")[2])))
         start_network(controller)
-        options = ("--config-value", f"namespace={namespace}", "--config-value", f"storage_class={storage_class}")
+        options = ("--namespace", namespace, "--config-value", f"storage_class={storage_class}")
         controller.ok("providers", "add", "k8s", "--kubeconfig", str(kube.kubeconfig), *options)
         ledger = Ledger(controller, "settler", kube=kube, namespace=namespace)
         ledger.deploy(tmp_path)

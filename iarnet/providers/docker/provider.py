@@ -35,6 +35,7 @@ from iarnet.models.reconciliation import ManagedObject
 from iarnet.models.resources import Capacity
 from iarnet.models.sharing import ImagePolicy
 from iarnet.models.traffic import AppNetwork
+from iarnet.models.volume_helper import is_volume_helper
 from iarnet.observability.tracing import trace_methods
 from iarnet.providers.base import ByteStream, ImageSource, SecretReader
 from iarnet.providers.container_inputs import rewrite_fixed_addresses
@@ -505,9 +506,12 @@ class DockerProvider:
         image = await self._require_image(spec.image)
         self._require_image_access(spec, image)
         await self._require_architecture(spec, (image or {}).get("Architecture", ""))
-        address_count = max(spec.gateway_hosts.values(), default=0) + 1
-        network = await self.ensure_network(spec.app, address_count, spec.network_size, spec.network_project)
-        addresses = dict(enumerate(network.addresses))
+        addresses: dict[int, str] = {}
+        # A helper may be the first on this engine, and does not know how large the application's network must be.
+        if not (is_volume_helper(spec.name) and spec.container.network == "none"):
+            address_count = max(spec.gateway_hosts.values(), default=0) + 1
+            network = await self.ensure_network(spec.app, address_count, spec.network_size, spec.network_project)
+            addresses = dict(enumerate(network.addresses))
         mounts, notes = await self._volumes.ensure(spec, image or {})
         fault_injection.crash_if_fault_armed("volume.created")
         env = {
