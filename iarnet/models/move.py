@@ -27,7 +27,7 @@ class MoveRequest(WorkflowRequest):
 
 
 class MovePlan(Value):
-    """What a move does. Without `volumes`, the components are replaced as in any deployment.
+    """The components and volumes of a move. Without `volumes`, the components are replaced as in any deployment.
 
     Attributes:
         components: The requested components, and those that share volumes with them.

@@ -21,7 +21,7 @@ _MOVABLE_STATUSES = ("running", "degraded")
 
 @dataclass(frozen=True)
 class MoveState:
-    """What the store knows about an application.
+    """The stored state of an application that a move depends on.
 
     Attributes:
         revision: The running revision, if any.
@@ -50,7 +50,7 @@ class MoveState:
 
 
 def plan_move(request: MoveRequest, state: MoveState) -> MovePlan:
-    """Return what a request moves. Whether the target can run it is left to placement.
+    """Return the plan of a move. Whether the target can run the components is left to placement.
 
     Raises:
         NotFound: A component or the target is unknown.
