@@ -1,4 +1,4 @@
-"""Health checks of external resources. They open a protocol's handshake, and send no credentials or queries."""
+"""Health checks of external resources. They open a protocol's handshake, without the resource's password."""
 
 import asyncio
 import ipaddress
@@ -42,7 +42,10 @@ _HANDSHAKES = {
     # The Bolt handshake, offering versions 5.0 to 5.8, 4.2 to 4.4, 4.1 and 3.
     "neo4j": _Handshake(bytes.fromhex("6060b017 00080805 00020404 00000104 00000003"), rb"\0\0.[\0-\x05]"),
 }
-"""MySQL has none: it blocks a host after `max_connect_errors` handshakes that are not completed, by default 100."""
+# HandshakeResponse41 without a password. Its flags are LONG_PASSWORD, PROTOCOL_41, SECURE_CONNECTION and PLUGIN_AUTH.
+_MYSQL_LOGIN = struct.pack("<IIB23x", 0x88201, 1 << 24, 33) + b"iarnet-health-check\0\0mysql_native_password\0"
+_MYSQL_GREETING, _MYSQL_AUTH_SWITCH = b"\x0a", b"\xfe"
+_MYSQL_MAX_PACKET_BYTES = 1024
 
 
 async def resolve_allowed_addresses(url: ResourceUrl, *, allows_local: bool) -> tuple[str, ...]:
@@ -110,6 +113,8 @@ async def _shake_hands(url: ResourceUrl, address: str, handshake: _Handshake | N
         address, url.port, ssl=context, server_hostname=url.host if context else None
     )
     try:
+        if url.type == "mysql":
+            return await _attempt_mysql_login(reader, writer)
         if handshake is None:
             return True
         writer.write(handshake.request)
@@ -121,6 +126,24 @@ async def _shake_hands(url: ResourceUrl, address: str, handshake: _Handshake | N
         return False
     finally:
         writer.transport.abort()
+
+
+async def _attempt_mysql_login(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> bool:
+    """Carry the handshake on until it is denied: a server blocks a host after `max_connect_errors` abandoned ones."""
+    for sequence, expected, reply in ((1, _MYSQL_GREETING, _MYSQL_LOGIN), (3, _MYSQL_AUTH_SWITCH, b"")):
+        if await _read_mysql_packet_type(reader) != expected:
+            return expected != _MYSQL_GREETING
+        writer.write(len(reply).to_bytes(3, "little") + bytes([sequence]) + reply)
+    await _read_mysql_packet_type(reader)
+    return True
+
+
+async def _read_mysql_packet_type(reader: asyncio.StreamReader) -> bytes:
+    try:
+        length = int.from_bytes((await reader.readexactly(4))[:3], "little")
+        return (await reader.readexactly(length))[:1] if length <= _MYSQL_MAX_PACKET_BYTES else b""
+    except asyncio.IncompleteReadError:
+        return b""
 
 
 @cache

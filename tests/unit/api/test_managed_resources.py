@@ -67,7 +67,7 @@ async def test_bad_requests_store_nothing(shop: ApiContext, client: httpx.AsyncC
     await shop.store.volumes.record([VolumeRecord(app="old", key="server/data", provider_id="memory")])
     await shop.store.apps.delete("old")
     cases: list[tuple[dict[str, Any], str, str]] = [
-        ({"type": "postgress"}, "InvalidInput", "postgres?"),
+        ({"type": "postgress"}, "InvalidInput", "Did you mean 'postgres'"),
         ({"config": {"memroy": "1Gi"}}, "InvalidInput", "memory"),
         ({"config": {"memory": "much"}}, "InvalidInput", "settings.memory"),
         ({"url": "redis://127.0.0.1"}, "InvalidInput", "takes no URL"),
