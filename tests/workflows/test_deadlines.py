@@ -54,6 +54,7 @@ CALLS_WITHOUT_TIMEOUT = {
     ("iarnet/analysis_service/grpc_client.py", "_call"): "the RPC uses `analysis.timeout_s`",
     ("iarnet/gateway/envoy/process/remote.py", "_relay_xds"): "connects to a local socket of this process",
     ("iarnet/gateway/tunnels/relays.py", "_accepts_connections"): "runs inside a timeout block",
+    ("iarnet/managed/probes.py", "_shake_hands"): "runs inside a timeout block",
     ("iarnet/gateway/tunnels/relays.py", "_has_key"): "runs inside a timeout block",
     ("iarnet/monitoring/published_ports.py", "_can_connect"): "runs inside a timeout block",
     ("iarnet/network/transport/channels.py", "open_channel"): "calls and handshakes use `gossip.timeout_s`",

@@ -176,7 +176,7 @@ async def test_application_routes_refuse_a_resource(main: ApiContext, client: ht
     requests: list[tuple[str, str, Any]] = [
         *(("POST", f"{app}/{verb}", {}) for verb in ("deploy", "import", "retry", "rollback")),
         ("POST", f"{app}/scale", {"replicas": {"server": 0}}),
-        ("POST", f"{app}/code/edits", {}),
+        ("POST", f"{app}/edits", {}),
         ("PATCH", f"{app}/settings", {"values": {"server.image": "postgres:17"}}),
         ("PATCH", f"{app}/env", {"env": {"A": "b"}}),
         ("POST", "/api/deploy", {"id": "main"}),
