@@ -4,7 +4,7 @@ from temporalio import activity
 
 from activities.heartbeat import auto_heartbeat
 from iarnet.bindings.commands import copy_data, require_instance, set_password
-from iarnet.bindings.connections import name_password_secret, store_url_password
+from iarnet.bindings.connections import name_password_secret
 from iarnet.bindings.revisions import has_bindings
 from iarnet.bindings.rotation import list_dependents, list_outdated_components, require_rotatable
 from iarnet.bindings.status import is_running
@@ -47,7 +47,6 @@ class BindingActivities:
         stored = await store.resource_bindings.list_bindings(request.app, request.resource)
         if not any(each.created_at == bind.time for each in stored):
             binding = await build_binding(store, self._catalog, request, actor=bind.actor, now=bind.time)
-            await store_url_password(self._secrets, await store.resources.get(request.resource))
             await store.resource_bindings.add(binding)
 
     @activity.defn

@@ -34,8 +34,28 @@ class ResourceActivities:
 
     @activity.defn
     async def plan_resource(self, request: DeployResourceRequest) -> ResourceDeployment:
-        """Validate changed settings, and return how to apply them."""
+        """Validate changed settings, and return how to apply them. A new major version needs its backup."""
+        name = request.resource
+        plan = await plan_deployment(self._store, self._catalog, name, request.settings)
+        if plan.upgrade:
+            backup = await self._store.backups.get(request.backup_id) if request.backup_id else None
+            if backup is None or (backup.app, backup.status) != (name, "succeeded"):
+                hint = f"Run `iarnet resources update {name}`, which makes one."
+                raise Conflict(f"A new major version of {name} needs a backup.", where=name, hint=hint)
+        return plan
+
+    @activity.defn
+    async def plan_resource_upgrade(self, request: DeployResourceRequest) -> ResourceDeployment:
+        """Validate changed settings before their backup is made."""
         return await plan_deployment(self._store, self._catalog, request.resource, request.settings)
+
+    @activity.defn
+    async def require_intact_volumes(self, name: str) -> None:
+        """Raise `Conflict` if a failed restore has left a resource stopped, because its files are incomplete."""
+        for instance in await self._store.instances.list(app=name):
+            if await self._store.backups.is_paused(name, instance.name):
+                hint = f"See `iarnet backups ls {name}`."
+                raise Conflict(f"The files of {name} are incomplete.", where=name, hint=hint)
 
     @activity.defn
     async def save_resource_settings(self, resource: ManagedResource) -> None:

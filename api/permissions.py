@@ -59,7 +59,18 @@ _PATH_PARAMETERS: dict[ResourceKind, str] = {
 }
 # Claims and allocations are rows of the same queue.
 _TASK_PARAMETERS = ("task_id", "claim_id", "allocation_id")
-_APP_WORKFLOW_ID_PREFIXES = ("adopt", "analyze", "bind", "change", "import", "plan", "rotate", "select", "watch")
+_APP_WORKFLOW_ID_PREFIXES = (
+    "adopt",
+    "analyze",
+    "bind",
+    "change",
+    "import",
+    "plan",
+    "rotate",
+    "select",
+    "upgrade",
+    "watch",
+)
 _CHECKS_KEY = "iarnet.checks"
 _SELECTION_HELP = "The project to act in or to list. The header `X-IARNet-Project` has the same effect."
 

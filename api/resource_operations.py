@@ -74,9 +74,10 @@ class ResourceOperations:
         """Start deploying a resource with changed settings. Raises as `plan_deployment`, or `ChangeInProgress`."""
         resource = await self.context.store.resources.get(name)
         self._authorize_plugin(resource)
-        await plan_deployment(self.context.store, self.context.resource_catalog, name, body.config)
+        plan = await plan_deployment(self.context.store, self.context.resource_catalog, name, body.config)
         request = DeployResourceRequest(resource=name, settings=body.config)
-        return await self._describe(resource, await self._start_deployment(request))
+        run = await (self.starter.upgrade(request) if plan.upgrade else self._start_deployment(request))
+        return await self._describe(resource, run)
 
     async def delete(self, name: str, *, keep_data: bool) -> ResourceAccepted:
         """Delete a resource, or start to. Raises `Conflict` if it is bound, or is in this node's configuration."""

@@ -722,6 +722,8 @@ def _create_activities(
             selection_activities.select_node,
             *move_activities.shared,
             resource_activities.plan_resource,
+            resource_activities.plan_resource_upgrade,
+            resource_activities.require_intact_volumes,
             resource_activities.save_resource_settings,
             resource_activities.deploy_plugin_resource,
             resource_activities.begin_resource_deletion,

@@ -2,10 +2,8 @@
 
 from temporalio import workflow
 
-from activities.errors import to_application_error
 from activities.options import FINISH_CHANGE_OPTIONS, LOCAL_ACTIVITY_OPTIONS, PLUGIN_OPTIONS
 from activities.resources import ResourceActivities
-from iarnet.errors import Conflict
 from iarnet.models.deployment import DeploymentProgress
 from iarnet.models.resource_changes import DeployResourceRequest, ResourceDeployment, ResourceResult
 from workflows.change.saga import ChangeSaga
@@ -20,7 +18,7 @@ class DeployResource:
 
     @single_input_workflow_init
     def __init__(self, request: DeployResourceRequest) -> None:
-        self._progress = DeploymentProgress(app=request.resource, step="planning")
+        self._progress = DeploymentProgress(app=request.resource, step="deploying")
         self._change: ChangeSaga | None = None
 
     @workflow.run
@@ -31,13 +29,10 @@ class DeployResource:
             ResourceActivities.plan_resource, request, **LOCAL_ACTIVITY_OPTIONS
         )
         if plan.change is None:
-            self._set_step("deploying")
             await workflow.execute_activity_method(
                 ResourceActivities.deploy_plugin_resource, plan.resource, **PLUGIN_OPTIONS
             )
             return ResourceResult(resource=request.resource)
-        if plan.upgrade:
-            raise to_application_error(Conflict("Major upgrades need backups.", where=request.resource))
         self._change = ChangeSaga("deploy", plan.change)
         result = await self._change.run()
         await shield_from_cancel(self._save_settings(plan))
@@ -52,9 +47,6 @@ class DeployResource:
     def held_instances(self) -> list[str]:
         """Return the names of the instances that are being started or removed, which must not be healed."""
         return sorted(self._change.held_instances) if self._change else []
-
-    def _set_step(self, step: str) -> None:
-        self._change, self._progress = None, self._progress.model_copy(update={"step": step})
 
     async def _save_settings(self, plan: ResourceDeployment) -> None:
         await workflow.execute_local_activity_method(

@@ -29,6 +29,7 @@ from workflows.select_providers import SelectProviders
 from workflows.stop_app import StopApp
 from workflows.swarm_group import SwarmGroup
 from workflows.unbind_resource import UnbindResource
+from workflows.upgrade_resource import UpgradeResource
 
 WORKFLOWS = (
     ImportApp,
@@ -40,6 +41,7 @@ WORKFLOWS = (
     DeleteApp,
     MoveComponents,
     DeployResource,
+    UpgradeResource,
     DeleteResource,
     AdoptApp,
     BindResource,

@@ -11,7 +11,7 @@ from iarnet.models.project import ProjectName
 from iarnet.models.resource_type import Setting, SettingName
 from iarnet.models.resource_url import MAX_URL_LENGTH
 
-ResourceStatus = Literal["pending", "deploying", "ready", "unhealthy", "failed", "stopped", "deleting"]
+ResourceStatus = Literal["pending", "deploying", "restoring", "ready", "unhealthy", "failed", "stopped", "deleting"]
 
 _Config = Annotated[
     dict[SettingName, StrictBool | StrictInt | StrictFloat | StrictStr],

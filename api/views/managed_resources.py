@@ -37,12 +37,15 @@ async def load_resource_views(context: ApiContext, resources: Sequence[ManagedRe
     apps = [app for app in await store.apps.list(projects) if app.name in names] if names else []
     app_views = {view.name: view for view in await load_app_views(store, apps)}
     bindings = await store.resource_bindings.list_bindings()
+    restores = await store.backups.list_restores(projects, is_open=True) if names else []
+    restoring = {each.app for each in restores if each.status == "running" and not each.verify_only}
     views = []
     for resource in resources:
         if resource.kind == "capacity":
             state = await _describe_capacity(context, resource)
         elif resource.kind == "template":
             state = _describe_app(resource, app_views.get(resource.name))
+            state = state._replace(status="restoring", message="") if resource.name in restoring else state
         else:
             state = _describe_health(resource)
         views.append(

@@ -135,6 +135,7 @@ async def plan_restore(store: Store, catalog: ResourceCatalog, request: RestoreR
         IarnetError: As `check_restore`.
     """
     backup = await check_restore(store, request)
+    await _require_same_data_directory(store, catalog, backup, request)
     instances = await load_data_instances(store, catalog, request.app)
     units: dict[tuple[str, str], RestoreUnit] = {}
     for index, part in enumerate(backup.parts):
@@ -156,6 +157,20 @@ async def plan_restore(store: Store, catalog: ResourceCatalog, request: RestoreR
             hint = "Restore one component at a time, with --component."
             raise Conflict(f"{unit.component} would get both a dump and files.", where=unit.component, hint=hint)
     return tuple(units.values())
+
+
+async def _require_same_data_directory(
+    store: Store, catalog: ResourceCatalog, backup: Backup, request: RestoreRequest
+) -> None:
+    """Refuse the files of another major version, next to which the server would start empty (decision 0180)."""
+    resource = await store.resources.find(request.app)
+    if request.verify_only or not (resource and backup.resource and any(part.volume for part in backup.parts)):
+        return
+    resource_type = catalog.get_type_of(resource)
+    before, now = (resource_type.get_major_version(each.settings) for each in (backup.resource, resource))
+    if resource_type.upgrade == "restore" and before != now:
+        message = f"Backup {backup.id} has the files of version {before}, which version {now} cannot read."
+        raise Conflict(message, where=request.app, hint="Restore it under a new name, with --as.")
 
 
 async def _require_complete_data(store: Store, app: str) -> None:

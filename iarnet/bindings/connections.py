@@ -2,7 +2,7 @@
 
 from contextlib import suppress
 from ipaddress import ip_address
-from urllib.parse import quote, unquote, urlsplit
+from urllib.parse import unquote, urlsplit
 
 from iarnet.errors import InvalidInput
 from iarnet.managed.catalog import ResourceCatalog
@@ -14,7 +14,7 @@ from iarnet.models.resource_type import PASSWORD_SECRET, RESOURCE_COMPONENT
 from iarnet.models.resource_url import ResourceUrl, parse_resource_url
 from iarnet.providers.container_inputs import normalize_path
 from iarnet.resource_types.templates import render_binding_env, render_mount_path
-from iarnet.secrets.base import SecretStore, app_secret_prefix
+from iarnet.secrets.base import app_secret_prefix
 
 _SECRET = "{secret}"
 # The names that the built-in type of the same protocol sets. `url` has the password, and `address` does not.
@@ -58,14 +58,6 @@ def name_password_secret(resource: str) -> str:
     return f"{app_secret_prefix(resource)}/{PASSWORD_SECRET}"
 
 
-async def store_url_password(secrets: SecretStore, resource: ManagedResource) -> None:
-    """Store the percent-encoded password of an external resource, which its bindings put into URLs. Idempotent."""
-    if resource.password_secret:
-        name, value = _name_url_secret(resource), quote(await secrets.get(resource.password_secret), safe="")
-        if not await secrets.get_version(name) or await secrets.get(name) != value:
-            await secrets.put(name, value)
-
-
 def _describe_template(
     catalog: ResourceCatalog, resource: ManagedResource, options: BindingOptions
 ) -> dict[str, object]:
@@ -105,7 +97,7 @@ def _describe_url(resource: ManagedResource) -> dict[str, object]:
         "database": unquote(url.path[1:]),
     }
     secrets = (
-        {"url": _name_url_secret(resource), "password": resource.password_secret} if resource.has_password else {}
+        {"url": resource.url_password_secret, "password": resource.password_secret} if resource.has_password else {}
     )
     fallback = f"{'_' * resource.name[0].isdigit()}{resource.name.upper().replace('-', '_')}_URL"
     names = _EXTERNAL_VARIABLES.get(url.type, {fallback: "url"})
@@ -123,7 +115,3 @@ def _require_reachable(name: str, url: ResourceUrl) -> None:
     if is_local:
         message = f"{name} is registered at {url.host}, which in a container is the container itself."
         raise InvalidInput(message, where="resource", hint="Register it with an address that containers can reach.")
-
-
-def _name_url_secret(resource: ManagedResource) -> str:
-    return f"{app_secret_prefix(resource.name)}/.resource/url-password"

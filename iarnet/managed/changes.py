@@ -35,7 +35,9 @@ async def plan_deployment(
     if upgrade == "restore":
         await _require_no_clients(store, name)
     change = build_deploy_request(resource_type, new, is_first=not revision)
-    return ResourceDeployment(resource=new, change=change, upgrade=upgrade, previous_revision=revision)
+    return ResourceDeployment(
+        resource=new, change=change, upgrade=upgrade, previous_revision=revision, previous_settings=old.settings
+    )
 
 
 async def check_deletion(store: Store, catalog: ResourceCatalog, resource: ManagedResource, keep_data: bool) -> None:
@@ -77,11 +79,11 @@ def _apply_settings(
         raise Conflict(f"Resource {name} is being deleted.", where=name, hint=hint)
     settings = resolve_settings(resource_type, changes, resource.settings)
     before = {key: resource.settings.get(key, value) for key, value in settings.items()}
-    if bound_apps and render_binding_env(resource_type, name, before) != render_binding_env(
-        resource_type, name, settings
-    ):
+    old_env, new_env = (render_binding_env(resource_type, name, each) for each in (before, settings))
+    # A plugin may return another URL.
+    if bound_apps and (old_env != new_env or resource.kind == "plugin"):
         hint = f"Unbind it first: `iarnet resources unbind {name} {bound_apps[0]}`."
-        raise Conflict(f"The change would alter the variables of {', '.join(bound_apps)}.", where=name, hint=hint)
+        raise Conflict(f"The change could alter the variables of {', '.join(bound_apps)}.", where=name, hint=hint)
     return resource.model_copy(update={"settings": settings})
 
 

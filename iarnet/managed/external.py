@@ -1,6 +1,7 @@
 """Resources with a URL: existing databases and stores, and those of plugins."""
 
 from contextlib import suppress
+from urllib.parse import quote
 
 from iarnet.errors import InvalidUrl, SourceError
 from iarnet.managed.probes import resolve_allowed_addresses
@@ -34,14 +35,22 @@ def apply_url(resource: ManagedResource, url: ResourceUrl) -> ManagedResource:
 
 async def store_password(secrets: SecretStore, resource: ManagedResource, url: ResourceUrl) -> None:
     """Store the password of a resource's URL. An unchanged one keeps its version, so its clients do not restart."""
-    if not (name := resource.password_secret) or url.password is None:
-        return
-    if not await secrets.get_version(name) or await secrets.get(name) != url.password:
-        await secrets.put(name, url.password)
+    password = url.password or ""
+    for name, value in (
+        (resource.password_secret, password),
+        (resource.url_password_secret, quote(password, safe="")),
+    ):
+        if name and (not await secrets.get_version(name) or await secrets.get(name) != value):
+            await secrets.put(name, value)
+
+
+async def delete_password(secrets: SecretStore, resource: ManagedResource) -> None:
+    """Delete the password of a resource's URL, if it has one."""
+    for name in filter(None, (resource.password_secret, resource.url_password_secret)):
+        await secrets.delete(name)
 
 
 async def forget_resource(store: Store, secrets: SecretStore, resource: ManagedResource) -> None:
     """Delete a resource's row, and the password of its URL. Whatever stands behind it is not touched."""
-    if resource.password_secret:
-        await secrets.delete(resource.password_secret)
+    await delete_password(secrets, resource)
     await store.resources.delete(resource.name)

@@ -10,7 +10,7 @@ import structlog
 from iarnet.errors import IarnetError, InvalidConfig, InvalidUrl, NotFound
 from iarnet.managed.catalog import EXTERNAL_TYPE, ResourceCatalog
 from iarnet.managed.creation import create_resource
-from iarnet.managed.external import apply_url, forget_resource, require_resource_url, store_password
+from iarnet.managed.external import apply_url, delete_password, forget_resource, require_resource_url, store_password
 from iarnet.managed.probes import PROBE_TIMEOUT_S, find_problem
 from iarnet.models.managed_resource import ManagedResource, ResourceHealth
 from iarnet.planning.allocation_lifecycle import derive_status, get_terms
@@ -117,8 +117,8 @@ class ResourceMonitor:
             resource = resource.model_copy(update={"health": None})
         await store_password(self.secrets, resource, url)
         await self.store.resources.update(name, lambda _: resource)
-        if stored.password_secret and not resource.has_password:
-            await self.secrets.delete(stored.password_secret)
+        if not resource.has_password:
+            await delete_password(self.secrets, stored)
         return None
 
     async def _ask_plugin(self, resource: ManagedResource) -> str:

@@ -67,6 +67,11 @@ class ManagedResource(Value):
         """The stored name of the secret that holds the password of `url`, not percent-encoded."""
         return f"apps/{self.name}/.resource/password" if self.has_password else None
 
+    @property
+    def url_password_secret(self) -> str | None:
+        """The stored name of the percent-encoded password, which bindings put into URLs."""
+        return f"apps/{self.name}/.resource/url-password" if self.has_password else None
+
 
 def resource_not_found_error(name: str) -> NotFound:
     """Return the error for a resource that does not exist."""

@@ -2,16 +2,21 @@
 
 from typing import Literal
 
+from iarnet.models.backup import BackupId
 from iarnet.models.base import AppName, Value, WorkflowRequest
 from iarnet.models.managed_resource import ManagedResource, ResourceConfig
 from iarnet.models.workflow_io import ChangeRequest
 
 
 class DeployResourceRequest(WorkflowRequest):
-    """Input of `DeployResource`. `settings` holds only those that change."""
+    """Input of `DeployResource` and `UpgradeResource`. `settings` holds only those that change.
+
+    `UpgradeResource` sets `backup_id`, without which `DeployResource` refuses a new major version.
+    """
 
     resource: AppName
     settings: ResourceConfig = {}
+    backup_id: BackupId | None = None
 
 
 class DeleteResourceRequest(WorkflowRequest):
@@ -22,7 +27,7 @@ class DeleteResourceRequest(WorkflowRequest):
 
 
 class ResourceResult(Value):
-    """Result of `DeployResource` and `DeleteResource`."""
+    """Result of `DeployResource`, `UpgradeResource` and `DeleteResource`."""
 
     resource: AppName
     notes: tuple[str, ...] = ()
@@ -42,6 +47,7 @@ class ResourceDeployment(Value):
     change: ChangeRequest | None = None
     upgrade: Literal["in-place", "restore"] | None = None
     previous_revision: int = 0
+    previous_settings: ResourceConfig = {}
 
 
 class ResourceDeletion(Value):

@@ -163,6 +163,9 @@ class ResourceType(Value):
             raise ValueError(f"binding.mount names the volume {self.binding.mount.volume!r}, which is not declared")
         if self.upgrade == "restore" and not self.backup:
             raise ValueError("`upgrade: restore` requires backup commands")
+        paths = _list_strings([(self.component or {}).get(key) for key in ("env", "command")])
+        if self.upgrade == "restore" and not any(VERSION_SETTING in PLACEHOLDER.findall(text) for text in paths):
+            raise ValueError("`upgrade: restore` requires {{version}} in env or command, to name the data directory")
         if self.rotate and not self.has_password:
             raise ValueError("rotate requires a password: set one of the component's secrets to `password`")
         if self.rotate and self.volumes and not self.backup:

@@ -1,5 +1,6 @@
 """The dump, restore and rotation commands of the built-in resource types, in their images and without a node."""
 
+import asyncio
 import subprocess
 import uuid
 from collections.abc import Iterator
@@ -10,8 +11,10 @@ import pytest
 
 from iarnet.analysis.engine import analyze
 from iarnet.analysis.in_memory_source_tree import InMemorySourceTree
+from iarnet.managed.probes import find_problem
 from iarnet.models.component import Component
 from iarnet.models.resource_type import ResourceType
+from iarnet.models.resource_url import parse_resource_url
 from iarnet.providers.docker.container_spec import OWNER_LABEL
 from iarnet.resource_types.catalog import load_builtin_types
 from iarnet.resource_types.templates import DECLARATION_FILE, render_binding_env, render_declaration
@@ -75,6 +78,12 @@ class Server:
     ) -> subprocess.CompletedProcess[bytes]:
         return run_docker("exec", "--interactive", self.name, *command, stdin=stdin, check=check)
 
+    def probe(self, scheme: str) -> str:
+        """Return what the health check of an external resource with this scheme finds wrong with the server."""
+        address = run_docker("inspect", "--format={{.NetworkSettings.IPAddress}}", self.name).stdout.decode().strip()
+        url = parse_resource_url(f"{scheme}://{address}:{self.type.binding.port}")
+        return asyncio.run(find_problem(url, allows_local=True))
+
     def store(self, password: str, *words: str, check: bool = True) -> list[str] | None:
         """Store words with a real client, and return all words, or None if the client fails."""
         # Not over loopback, where PostgreSQL asks for no password.
@@ -104,6 +113,7 @@ def test_restore_replaces_the_data_and_keeps_the_password(server: Server) -> Non
     backup = server.type.backup
     assert backup is not None
     server.store(FIRST_PASSWORD, "kept")
+    assert server.probe(server.type.name) == ""
     dump = server.execute(backup.dump).stdout
     server.store(FIRST_PASSWORD, "later")
     # A rotation is repeated if the node stops before it has recorded the result.
@@ -149,3 +159,9 @@ def test_postgres_dump_has_every_database_and_role(server: Server) -> None:
     assert query("postgres", "TABLE extra") == query("template1", "TABLE extra") == "1\n"
     assert query("app", "SELECT rolpassword FROM pg_authid WHERE rolname = 'clerk'") == password
     assert query("app", "SELECT count(*) FROM pg_database WHERE datname = 'later'") == "0\n"
+
+
+@pytest.mark.parametrize(("server", "scheme"), [("rabbitmq", "amqp"), ("neo4j", "bolt")], indirect=["server"])
+def test_health_check_of_external_resources_knows_the_protocol(server: Server, scheme: str) -> None:
+    until(lambda: server.probe(scheme) == "", "the server answers the handshake")
+    assert server.probe("postgresql") != ""

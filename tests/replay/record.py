@@ -184,6 +184,7 @@ async def record(recorder: Recorder) -> None:
     await record_bindings(recorder)
     await record_batches(recorder)
     await record_backups(recorder)
+    await record_resources(recorder)
     await record_group(recorder)
     await record_moves(recorder)
     await record_adoption(recorder)
@@ -339,6 +340,19 @@ async def record_backups(recorder: Recorder) -> None:
     await recorder.save_run("BackupApp-failed", "change.cellar")
     shutil.rmtree(running.data / "backups")
     await run("RestoreBackup-failed", "RestoreBackup", "change.cellar", restore)
+
+
+async def record_resources(recorder: Recorder) -> None:
+    running, run, resource = recorder.running, recorder.run, {"resource": "pantry"}
+    await asyncio.to_thread(running.ok, "resources", "create", "postgres", "pantry")
+    await recorder.save_run("DeployResource-good", "change.pantry")
+    upgrade = resource | {"settings": {"version": "16"}}
+    await run("DeployResource-failed", "DeployResource", "change.pantry", upgrade)
+    await run("UpgradeResource-good", "UpgradeResource", "upgrade.pantry", upgrade)
+    too_large = resource | {"settings": {"version": "17", "memory": "900Ti"}}
+    await run("UpgradeResource-failed", "UpgradeResource", "upgrade.pantry", too_large)
+    await run("DeleteResource-good", "DeleteResource", "change.pantry", resource | {"keep_data": False})
+    await run("DeleteResource-failed", "DeleteResource", "change.pantry", resource)
 
 
 async def record_adoption(recorder: Recorder) -> None:

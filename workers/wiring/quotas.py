@@ -26,7 +26,8 @@ async def _stop_app(watches: WatchActivities, client: Client, app: str) -> bool:
     request, workflow_id = ChangeRequest(app=app, cause="stop", fetch=False), f"change.{app}"
     if await watches.start_change(request):
         return True
-    if (await client.get_workflow_handle(workflow_id).describe()).workflow_type not in ("DeployApp", MOVE_WORKFLOW):
+    holder = await client.get_workflow_handle(workflow_id).describe()
+    if holder.workflow_type not in ("DeployApp", "DeployResource", MOVE_WORKFLOW):
         return False
     # Waiting or cancelling would let a user keep the lock, with one long deployment or a series of them.
     await client.start_workflow(

@@ -18,6 +18,8 @@ settings:
     immutable: true
 component:
   env:
+    # A new major version starts empty, next to the files of the old one.
+    PGDATA: "/var/lib/postgresql/data/{{version}}"
     POSTGRES_USER: "{{user}}"
     POSTGRES_DB: "{{database}}"
   health:

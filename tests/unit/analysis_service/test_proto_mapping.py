@@ -94,7 +94,9 @@ def test_generated_code_is_up_to_date(tmp_path: Path) -> None:
         f"--pyi_out={tmp_path}",
     ]
     subprocess.run([*command, f"--grpc_python_out={tmp_path}", "proto/analysis.proto"], cwd=ROOT, check=True)
-    subprocess.run([*command, "proto/peer.proto", "proto/services.proto"], cwd=ROOT, check=True)
+    subprocess.run(
+        [*command, "proto/peer.proto", "proto/services.proto", "proto/resources.proto"], cwd=ROOT, check=True
+    )
     for generated in (tmp_path / "iarnet" / "rpc").iterdir():
         assert generated.read_text() == (ROOT / "iarnet" / "rpc" / generated.name).read_text(), "run `make protos`"
 

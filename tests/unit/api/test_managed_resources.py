@@ -99,6 +99,7 @@ async def test_external_resource_is_checked_and_forgotten(
     assert (created["type"], created["status"], created["url"]) == ("s3", "ready", f"s3://key@{address}/bucket")
     secret = (await shop.store.resources.get("legacy")).password_secret or ""
     assert await shop.secrets.get(secret) == "open@sesame"
+    assert await shop.secrets.get("apps/legacy/.resource/url-password") == "open%40sesame"
     taken = await client.post("/api/v1/apps", json={"name": "legacy", "url": "https://example.com/legacy.git"})
     assert "used by a resource" in taken.text
     assert (await client.patch(f"{RESOURCES}/legacy", json={})).status_code == 409
@@ -114,7 +115,7 @@ async def test_external_resource_is_checked_and_forgotten(
     await shop.store.resource_bindings.delete("shop", "legacy")
     assert (await client.delete(f"{RESOURCES}/legacy")).json()["run"] is None
     assert (await client.get(f"{RESOURCES}/legacy")).status_code == 404
-    assert await shop.secrets.names(secret) == []
+    assert await shop.secrets.names("apps/legacy") == []
 
 
 async def test_only_administrators_reach_the_machine(
