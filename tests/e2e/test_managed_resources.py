@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from tests.e2e.harness import NodeProcess, run_node, until
+from tests.e2e.harness import InstalledNode, NodeProcess, run_node, until
 
 pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.docker]
 
@@ -43,7 +43,10 @@ def node(tmp_path_factory: pytest.TempPathFactory, docker_url: str) -> Iterator[
         "IARNET_RESOURCES__PLUGINS": "directories:Directories",
         "IARNET_RESOURCES__CHECK_INTERVAL": "1s",
     }
-    with run_node(tmp_path_factory.mktemp("resources") / "node", docker_url, **settings) as running:
+    # A forked node would not read PYTHONPATH.
+    with run_node(
+        tmp_path_factory.mktemp("resources") / "node", docker_url, kind=InstalledNode, **settings
+    ) as running:
         yield running
 
 
