@@ -1,4 +1,4 @@
-"""What a resource offers to a bound component: variables, a port or a volume."""
+"""The variables, the port and the volume that a resource offers to a bound component."""
 
 from contextlib import suppress
 from ipaddress import ip_address

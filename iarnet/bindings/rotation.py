@@ -1,4 +1,4 @@
-"""What the rotation of a resource's password needs, and which applications it restarts (decision 0185)."""
+"""The preconditions of a password's rotation, and the applications that it restarts (decision 0185)."""
 
 from iarnet.bindings.connections import name_password_secret
 from iarnet.bindings.status import is_running
