@@ -53,6 +53,7 @@ def build_scratch_spec(
         "volumes": tuple(volumes),
         "image_volumes": type(spec.image_volumes)(),
         "ports": tuple(PortBinding(port=each.port, protocol=each.protocol) for each in spec.ports),
+        "mounts": tuple(mount.model_copy(update={"read_only": True}) for mount in spec.mounts),
         "aliases": (),
         "gateway_hosts": {},
         "devices": (),
