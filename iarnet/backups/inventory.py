@@ -22,6 +22,7 @@ class DataInstance:
         keys: The volumes that it can write, except those that the build fills with code.
         commands: Set if it is its component's only instance, and its type has them.
         is_server: It stores data for others, so it can run in isolation, and its files are consistent only at rest.
+        rotate: For a resource whose files hold its password, the command that sets it.
     """
 
     instance: Instance
@@ -29,6 +30,7 @@ class DataInstance:
     keys: tuple[str, ...]
     commands: BackupCommands | None = None
     is_server: bool = False
+    rotate: tuple[str, ...] | None = None
 
 
 async def load_data_instances(store: Store, catalog: ResourceCatalog, app: str) -> list[DataInstance]:
@@ -50,7 +52,8 @@ async def load_data_instances(store: Store, catalog: ResourceCatalog, app: str) 
         # A worker with a database's image is usually a client, such as a script that runs `psql`.
         is_server = not (kind and kind.binding.mount) if resource else spec.kind in _SERVER_KINDS
         commands = kind.backup if kind and is_single and (resource or is_server) else None
-        found.append(DataInstance(instance, spec, _list_data_keys(instance, spec), commands, is_server))
+        rotate = kind.rotate if kind and resource else None
+        found.append(DataInstance(instance, spec, _list_data_keys(instance, spec), commands, is_server, rotate))
     return sorted(found, key=lambda each: (not each.commands, not each.is_server, each.instance.name))
 
 

@@ -1,6 +1,6 @@
 """Restoring a backup into scratch volumes, verifying it there, and replacing an application's volumes with those."""
 
-from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Mapping, Sequence
 from contextlib import aclosing
 from dataclasses import dataclass
 
@@ -16,10 +16,12 @@ from iarnet.managed.catalog import ResourceCatalog
 from iarnet.models.backup import BackupPart, Restore, RestoreCheck, RestoreUnit, StagedVolume
 from iarnet.models.component import HealthCheck
 from iarnet.models.instance import InstanceSpec
+from iarnet.models.resource_type import PASSWORD_SECRET
 from iarnet.models.volume_helper import HelperVolume, VolumeHelper
 from iarnet.providers.base import Provider, Providers
 from iarnet.providers.capabilities import get_image_store, require_exec
 from iarnet.runtime import fault_injection
+from iarnet.secrets.base import SecretStore, app_secret_prefix
 from iarnet.store.base import Store
 from iarnet.volumes.lifecycle import VolumeHelpers
 from iarnet.volumes.mounts import copy_verified
@@ -34,6 +36,7 @@ class Restorer:
     """
 
     store: Store
+    secrets: SecretStore
     providers: Providers
     helpers: VolumeHelpers
     targets: BackupTargets
@@ -126,7 +129,7 @@ class Restorer:
             lambda r: r.model_copy(update={"scratch_providers": tuple(sorted({*r.scratch_providers, provider_id}))}),
         )
         await self._remove_helpers(restore)
-        # A volume that an earlier unit shares with this one is already verified.
+        # A dump needs empty volumes, whereas extracting an archive empties its volume.
         if holder.commands:
             keys = {derive_scratch_key(restore.scratch_component, key) for key in holder.keys}
             await self.helpers.delete_volumes(restore.app, provider_id, keys)
@@ -172,6 +175,8 @@ class Restorer:
                 # The second start shows that the volumes hold the data.
                 await _stop_cleanly(provider, spec)
                 await provider.wait_ready(spec, "healthy", await provider.restart(spec.name))
+            elif holder.rotate and _has_other_secrets(holder, parts):
+                await self._set_password(provider, spec, holder.rotate)
             await _stop_cleanly(provider, spec)
         except InstanceFailed as error:
             await self.attach_logs(error, provider, spec)
@@ -182,6 +187,19 @@ class Restorer:
                 log=error.log,
             ) from error
         await self.helpers.remove(helper)
+
+    async def _set_password(self, provider: Provider, spec: InstanceSpec, command: Sequence[str]) -> None:
+        """Replace the password in restored files with the one that the resource's clients have now."""
+
+        async def read_password() -> AsyncIterator[bytes]:
+            yield f"{await self.secrets.get(f'{app_secret_prefix(spec.app)}/{PASSWORD_SECRET}')}\n".encode()
+
+        try:
+            await load_dump(require_exec(provider), spec, command, read_password())
+        except BackupError as error:
+            message = f"The files in the backup have another password than {spec.app}, and it cannot be changed."
+            hint = "Restore a backup that holds a dump, or read this one with restic."
+            raise BackupError(message, where=spec.app, hint=hint, log=error.log) from error
 
     async def _list_staged(
         self, restore: Restore, holder: DataInstance, files: Sequence[BackupPart]
@@ -239,10 +257,13 @@ async def _stop_cleanly(provider: Provider, spec: InstanceSpec) -> None:
         raise InstanceFailed("It did not stop in time, and was killed.", where=spec.name)
 
 
+def _has_other_secrets(holder: DataInstance, parts: Sequence[BackupPart]) -> bool:
+    return any(part.secret_versions != holder.spec.secret_versions for part in parts)
+
+
 def _list_notes(holder: DataInstance, files: Sequence[BackupPart]) -> list[str]:
     notes = [f"Files in {part.volume} changed while the backup was made." for part in files if not part.is_consistent]
-    has_other_secrets = any(part.secret_versions != holder.spec.secret_versions for part in files)
     # The types without a dump command take their password from the environment at every start.
-    if has_other_secrets and holder.commands:
+    if holder.commands and not holder.rotate and _has_other_secrets(holder, files):
         notes.append(f"The files of {holder.spec.component} hold the passwords from the time of the backup.")
     return notes

@@ -45,8 +45,9 @@ def run_script(node: NodeProcess, app: str, script: str, component: str = "files
 
 
 def query(node: NodeProcess, resource: str, sql: str) -> str:
-    psql = ("psql", "--username=app", "--no-align", "--tuples-only", "--command", sql)
-    return node.ok("exec", resource, "server", "--", *psql).out.strip()
+    """Run SQL over the network, which needs the resource's current password."""
+    script = 'PGPASSWORD="$POSTGRES_PASSWORD" psql -h "$(hostname)" -U app --no-align --tuples-only --command "$0"'
+    return node.ok("exec", resource, "server", "--", "sh", "-c", script, sql).out.strip()
 
 
 def back_up(node: NodeProcess, name: str, *options: str) -> str:

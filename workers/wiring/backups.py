@@ -59,6 +59,7 @@ class NodeBackups:
         )
         restorer = Restorer(
             store=store,
+            secrets=secrets,
             providers=providers,
             helpers=helpers,
             targets=targets,
