@@ -65,7 +65,7 @@ class BackupRunAccepted(Value):
 
 
 class RestoreOptions(Value):
-    """Where to restore a backup."""
+    """The destination of a restore."""
 
     into: AppName | None = Field(
         default=None,

@@ -1,4 +1,4 @@
-"""Which instances of an application hold data, according to the store."""
+"""The instances of an application that hold data, according to the store."""
 
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass

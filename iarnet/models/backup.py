@@ -145,7 +145,7 @@ class Restore(Value):
 
 
 class BackupOptions(Value):
-    """What to back up, and where."""
+    """The subject and the target of a backup."""
 
     app: AppName = Field(description="An application or a resource.")
     target: TargetName | None = Field(default=None, description="By default, that of its schedule, or else `local`.")

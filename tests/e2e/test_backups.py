@@ -14,7 +14,7 @@ from tests.e2e.harness import NodeProcess, run_node, until
 from tests.e2e.repository import repository
 from tests.s3_server import ACCESS_KEY, SECRET_KEY, run_s3_server
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
 
 # The program refuses to start on a volume with the file `poison`.
 NOTES = """
@@ -46,7 +46,7 @@ def run_script(node: NodeProcess, app: str, script: str, component: str = "files
 
 def query(node: NodeProcess, resource: str, sql: str) -> str:
     """Run SQL over the network, which needs the resource's current password."""
-    script = 'PGPASSWORD="$POSTGRES_PASSWORD" psql -h "$(hostname)" -U app --no-align --tuples-only --command "$0"'
+    script = 'PGPASSWORD="$POSTGRES_PASSWORD" psql -h "$HOSTNAME" -U app --no-align --tuples-only --command "$0"'
     return node.ok("exec", resource, "server", "--", "sh", "-c", script, sql).out.strip()
 
 
