@@ -3,7 +3,7 @@
 from temporalio import activity
 
 from activities.heartbeat import auto_heartbeat
-from iarnet.bindings.commands import copy_data, require_instance, set_password
+from iarnet.bindings.commands import copy_data, require_server, set_password
 from iarnet.bindings.connections import name_password_secret
 from iarnet.bindings.revisions import has_bindings
 from iarnet.bindings.rotation import list_dependents, list_outdated_components, require_rotatable
@@ -81,18 +81,18 @@ class BindingActivities:
 
         Raises:
             Conflict: A client could write to the component, or one of the two does not run.
-            InstanceFailed: The dump or the restore has failed.
+            BackupError: The dump or the restore has failed.
         """
         async with auto_heartbeat():
             component = await self._require_quiet(request)
             commands = self._catalog.get_type_of(await self._store.resources.get(request.resource)).backup
             assert commands is not None, "a binding is refused without them"
-            source = await require_instance(self._store, request.app, component)
-            target = await require_instance(self._store, request.resource, RESOURCE_COMPONENT)
-            size = await copy_data(self._providers, commands, source, target)
+            source = await require_server(self._store, self._providers, request.app, component)
+            target = await require_server(self._store, self._providers, request.resource, RESOURCE_COMPONENT)
+            await copy_data(commands, source, target)
             fault_injection.crash_if_fault_armed("binding.copied")
             await self._require_quiet(request)
-            message = f"copied a dump of {size:,} bytes from {component} to {request.resource}"
+            message = f"copied the data of {component} to {request.resource}"
             await self._add_event(request.app, "binding.copied", message)
 
     @activity.defn
@@ -114,8 +114,8 @@ class BindingActivities:
             resource_type = await require_rotatable(self._store, self._catalog, name)
             password = await self._secrets.get(_name_next_secret(name))
             if resource_type.rotate:
-                instance = await require_instance(self._store, name, RESOURCE_COMPONENT)
-                await set_password(self._providers, instance, resource_type.rotate, password)
+                server = await require_server(self._store, self._providers, name, RESOURCE_COMPONENT)
+                await set_password(server, resource_type.rotate, password)
             fault_injection.crash_if_fault_armed("binding.password_set")
             await self._secrets.put(name_password_secret(name), password)
             return await self._build_restart(name, (RESOURCE_COMPONENT,))
