@@ -17,6 +17,7 @@ from temporalio.client import Client
 from temporalio.common import WorkflowIDConflictPolicy, WorkflowIDReusePolicy
 
 from activities.heartbeat import auto_heartbeat
+from activities.newer_instances import report_newer_app, select_newer_apps
 from activities.options import SHARED_TASK_QUEUE
 from iarnet.errors import IarnetError, NotFound, StaleEpoch
 from iarnet.firewall.client_providers import list_client_providers
@@ -182,6 +183,11 @@ class ReconcileActivities:
         else:
             foreign = frozenset(entry.claim.app for entry in adopted if entry.is_origin)
         foreign |= {TASK_APP}
+        if request.actor == SYSTEM_ACTOR:  # only a user may discard what a restored store does not know
+            own_instances = (each.instance for each in resources if each.instance and each.app not in foreign)
+            foreign |= (newer := await select_newer_apps(self._store, own_instances))
+            for app in sorted(newer & stored.apps.keys()):
+                await report_newer_app(self._store, app, self._clock)
         return _PassState(provider, request, stored, {b.id: b for b in resources if b.app not in foreign}, foreign)
 
     async def _read_store(self, provider_id: str, before: dict[str, App]) -> StoreSnapshot:

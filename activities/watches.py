@@ -11,9 +11,10 @@ from temporalio.exceptions import WorkflowAlreadyStartedError
 from temporalio.service import RPCError, RPCStatusCode
 
 from activities.heartbeat import auto_heartbeat
+from activities.newer_instances import is_newer_than_store, report_newer_app
 from activities.options import SHARED_TASK_QUEUE, WORKFLOW_TASK_TIMEOUT
 from activities.reconcile import start_reconciliation
-from iarnet.errors import NotFound
+from iarnet.errors import NotFound, ProviderError
 from iarnet.models.access import ACTOR_MEMO_KEY, SYSTEM_ACTOR
 from iarnet.models.activity_io import FollowProviderInput, ProviderEventBatch, RestartInput
 from iarnet.models.app import App, AppEvent
@@ -109,6 +110,12 @@ class WatchActivities:
         app = await self._store.apps.get(request.app)
         if app.status in ("idle", "stopped") and request.cause != "stop":
             return True
+        try:
+            if await is_newer_than_store(self._store, self._providers, app.name):
+                await report_newer_app(self._store, app.name, self._clock)
+                return True
+        except ProviderError:  # it will respond, or be marked as unreachable
+            return False
         last_attempted = [revision.number for revision in await self._store.revisions.list(app.name, limit=1)]
         request = _match_last_intent(request, app, next(iter(last_attempted), None))
         request = request.model_copy(update={"may_add_capabilities": False})

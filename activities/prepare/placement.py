@@ -16,6 +16,7 @@ from iarnet.models.scheduler import PlacementContext
 from iarnet.models.workflow_io import ChangeRequest
 from iarnet.placement.affinity import add_workloads, list_component_names
 from iarnet.placement.devices import release_instance_devices
+from iarnet.placement.filters import without_cordon
 from iarnet.placement.scheduler import list_unspread_demands, place_components, require_tunnels_for_spreading
 from iarnet.planning.bindings import constrain_demand
 from iarnet.planning.data_location import find_data_locations, group_by_shared_volumes, pin_demand_to_data
@@ -145,6 +146,9 @@ class RevisionPlacer:
         demands = {component.name: self._build_demand(component) for component in components}
         own = [instance for instance in snapshot.actual if instance.component in demands]
         states = [release_instance_devices(s, own) for s in without_own_reservations(self._candidates, own, demands)]
+        # A cordon keeps only other applications away. Otherwise any change would move this one.
+        homes = self._list_anchors(()) | {instance.provider_id for instance in self._instances}
+        states = [without_cordon(state) if state.info.id in homes else state for state in states]
         anchors = {*self._list_anchors(names), *(each.provider_id for each in waiting)}
         placement = place_components(
             [[demands[name] for name in group] for group in group_by_shared_volumes(components)],

@@ -1,6 +1,8 @@
 """Routes that manage providers and report their capacity."""
 
-from fastapi import APIRouter, Response
+from typing import Annotated
+
+from fastapi import APIRouter, Query, Response
 from pydantic import Field
 
 from api.deps import ContextDep
@@ -10,8 +12,10 @@ from api.provider_registration import check_registration, edit_provider, registe
 from api.schemas.providers import ComputeResource, ConnectionTest, ProviderChanges, WorkloadList
 from api.schemas.requests import PlainText
 from api.views import resources
+from api.views.drains import load_drain_plan
 from iarnet.errors import AlreadyExists, Conflict, NotFound, ProviderRefused, ProviderUnavailable
 from iarnet.models.base import Value
+from iarnet.models.drain import DrainPlan
 from iarnet.models.peer_feed import DiscoveredProvider
 from iarnet.models.project import is_visible
 from iarnet.models.provider import (
@@ -136,6 +140,54 @@ async def refresh_provider(provider_id: PlainText, context: ContextDep) -> Compu
     """Check and measure a provider now. If this node does not monitor it, return its last reported state."""
     await context.refresh_provider(provider_id)
     return await resources.get_resource(context, provider_id)
+
+
+@router.put(
+    "/providers/{provider_id}/cordon",
+    operation_id="cordonProvider",
+    summary="Cordon a provider",
+    responses=error_responses(NotFound),
+    dependencies=[require("provider.manage", "provider")],
+)
+async def cordon_provider(provider_id: PlainText, context: ContextDep) -> ProviderState:
+    """Keep new applications, tasks, claims and allocations off a provider. What is there keeps running."""
+    await get_provider(provider_id, context)
+    await context.store.providers.set_cordoned(provider_id, is_cordoned=True)
+    return await get_provider(provider_id, context)
+
+
+@router.delete(
+    "/providers/{provider_id}/cordon",
+    operation_id="uncordonProvider",
+    summary="Uncordon a provider",
+    responses=error_responses(NotFound),
+    dependencies=[require("provider.manage", "provider")],
+)
+async def uncordon_provider(provider_id: PlainText, context: ContextDep) -> ProviderState:
+    """Remove this node's cordon. Nothing moves back, and a cordon of the provider's owner stays."""
+    await get_provider(provider_id, context)
+    await context.store.providers.set_cordoned(provider_id, is_cordoned=False)
+    return await get_provider(provider_id, context)
+
+
+@router.get(
+    "/providers/{provider_id}/drain-plan",
+    operation_id="planDrain",
+    summary="Plan the drain of a provider",
+    responses=error_responses(NotFound, Conflict),
+    dependencies=[require("provider.manage", "provider")],
+)
+async def get_drain_plan(
+    provider_id: PlainText,
+    context: ContextDep,
+    to: Annotated[PlainText, Query(description="The target of all moves. By default, placement chooses.")] = "",
+) -> DrainPlan:
+    """Return the moves that would empty a provider, and what they would leave. Nothing is changed.
+
+    To drain the provider, cordon it, start the first move with `POST /api/v1/moves`, wait for it, and plan again.
+    """
+    target = await get_provider(to, context) if to else None
+    return await load_drain_plan(context, await get_provider(provider_id, context), target)
 
 
 @router.delete(

@@ -145,6 +145,13 @@ class ResticRepository:
         found = json.loads(await self._run("snapshots", "--json", *(f"--tag={tag}" for tag in tags)))
         return [snapshot["id"] for snapshot in found or ()]
 
+    async def list_tags(self, tag: str) -> dict[str, list[str]]:
+        """Return all tags of the snapshots that have one tag, by ID. The repository may be read-only."""
+        found = json.loads(
+            await self._run("--no-lock", "snapshots", "--json", f"--tag={tag}", timeout_s=_OPEN_TIMEOUT_S)
+        )
+        return {snapshot["id"]: snapshot["tags"] for snapshot in found or ()}
+
     async def delete(self, snapshots: Collection[str]) -> None:
         """Delete snapshots, and all data that no other snapshot uses. This locks the repository exclusively."""
         if snapshots:

@@ -20,6 +20,7 @@ from iarnet.cli.commands import (
     costs,
     doctor,
     domains,
+    drain,
     env,
     events,
     exec,
@@ -33,6 +34,7 @@ from iarnet.cli.commands import (
     moves,
     network,
     node,
+    node_backups,
     peers,
     pools,
     projects,
@@ -259,6 +261,9 @@ COMMANDS: dict[str, Command] = {
             "edit": providers.edit_provider,
             "test": providers.check_provider,
             "refresh": providers.refresh_provider,
+            "cordon": drain.cordon_provider,
+            "uncordon": drain.uncordon_provider,
+            "drain": drain.drain_provider,
             "rm": providers.remove_provider,
         },
     ),
@@ -365,7 +370,14 @@ COMMANDS: dict[str, Command] = {
     ),
     "temporal": Group("Use Temporal's own tools with this node.", {"setup": temporal.set_up_temporal}),
     "node": Group(
-        "Show the node's host and its own log.", {"info": host.show_node_info, "logs": host.show_node_logs}
+        "Inspect, back up and restore the node.",
+        {
+            "info": host.show_node_info,
+            "logs": host.show_node_logs,
+            "backup": node_backups.back_up_node,
+            "backups": node_backups.list_node_backups,
+            "restore": node_backups.restore_node,
+        },
     ),
     "network": Group("Create, join and manage a network of nodes.", network.COMMANDS),
 }

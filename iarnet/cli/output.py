@@ -27,6 +27,7 @@ _STATUS_STYLES = {
         "stopping",
         "deleting",
         "draining",
+        "cordoned",
         "warn",
         "waiting",
         "suspect",

@@ -56,6 +56,7 @@ class AdvertisedProvider(Value):
     port: int = Field(default=0, ge=0, le=65535)
     machine: _Text = Field(default="", description="Equal for the owner's providers that share one host.")
     status: ProviderStatus = "active"
+    is_cordoned: bool = False
     architecture: _Text = ""
     labels: Annotated[dict[_Text, _Text], Field(max_length=32)] = {}
     capabilities: ProviderCapabilities = ProviderCapabilities()

@@ -103,6 +103,7 @@ class ProviderInfo(Value):
         trusted_with_secrets: Whether instances that use secrets may run on it.
         peer_limit: For a peer's provider, the most that its owner lets this node reserve while it is idle.
         peer_device_limits: For a peer's provider, how many devices of each kind but `gpu` its owner lends this node.
+        is_cordoned_by_owner: For a peer's provider, whether its owner has cordoned it.
         supported_models: The AI models that its node can serve, from `agent.supported_models`.
     """
 
@@ -122,6 +123,7 @@ class ProviderInfo(Value):
     trusted_with_secrets: bool = True
     peer_limit: Resources | None = None
     peer_device_limits: dict[str, int] = {}
+    is_cordoned_by_owner: bool = False
     supported_models: tuple[str, ...] = ()
     architecture: str = "amd64"
     labels: dict[str, str] = {}
@@ -270,6 +272,7 @@ class ProviderState(Value):
     health: ProviderHealth
     seen_at: Timestamp
     is_advertised: bool = False
+    is_cordoned: bool = Field(default=False, description="This node or its owner keeps new work off it.")
     pools: tuple[str, ...] = ()
     groups: tuple[str, ...] = Field(default=(), description="The groups of this node that its owner is in.")
 

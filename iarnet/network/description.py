@@ -162,6 +162,7 @@ def _advertise_provider(
         port=info.port,
         machine=info.machine[:_MAX_TEXT_LENGTH],
         status=state.status,
+        is_cordoned=state.is_cordoned,
         architecture=info.architecture[:_MAX_TEXT_LENGTH],
         labels=dict(islice(labels, _MAX_LABELS)),
         capabilities=describe_shared_capabilities(

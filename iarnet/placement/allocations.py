@@ -7,7 +7,7 @@ from iarnet.models.provider import ProviderState
 from iarnet.models.quantity import format_milli_units, format_size
 from iarnet.models.resources import Resources
 from iarnet.models.task import Task, TaskSpec
-from iarnet.placement.filters import find_provider_rejection
+from iarnet.placement.filters import find_provider_rejection, without_cordon
 from iarnet.placement.task_queue import build_task_demand
 
 
@@ -15,7 +15,7 @@ def find_member_obstacle(spec: TaskSpec, state: ProviderState, claim: ClaimState
     """Return why a member cannot run on its allocation's provider, or "". The ledger checks the capacity."""
     demand = build_task_demand(spec, claim=claim)
     demand = demand.model_copy(update={"resources": Resources(), "devices": DeviceNeeds()})
-    rejection = find_provider_rejection([demand], state)
+    rejection = find_provider_rejection([demand], without_cordon(state))
     return rejection.reason if rejection else ""
 
 

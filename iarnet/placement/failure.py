@@ -63,6 +63,8 @@ def _choose_hint(
     if too_small := [state for state in states if ranking.get_rejecting_filter(state.info.id) == "resources"]:
         override = _smaller_override(group, too_small)
         return f"Request less (`iarnet retry {app} --set {override}`), free up capacity, or add a provider."
+    if "cordon" in filters:
+        return "Run `iarnet providers uncordon ID` on the node that has cordoned it, or add a provider."
     if "secrets" in filters:
         return "Trust the member with `iarnet network trust`, or use a provider of this node."
     if "owner" in filters:

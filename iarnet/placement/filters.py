@@ -156,6 +156,18 @@ def filter_by_price(demands: Sequence[PlacementDemand], state: ProviderState) ->
     return None
 
 
+def filter_by_cordon(demands: Sequence[PlacementDemand], state: ProviderState) -> str | None:
+    """Reject a cordoned provider. For work that is already there, the caller passes the state `without_cordon`."""
+    if not state.is_cordoned:
+        return None
+    return "provider is cordoned" + (" by its owner" if state.info.is_cordoned_by_owner else "")
+
+
+def without_cordon(state: ProviderState) -> ProviderState:
+    """Return a provider's state as if it were not cordoned."""
+    return state.model_copy(update={"is_cordoned": False}) if state.is_cordoned else state
+
+
 def filter_by_resources(demands: Sequence[PlacementDemand], state: ProviderState) -> str | None:
     """Reject a provider with too little free memory, storage or devices, or whose CPU limit would be exceeded.
 
@@ -263,6 +275,7 @@ PLACEMENT_FILTERS: tuple[tuple[str, PlacementFilter], ...] = (
     ("owner", filter_by_owner),
     ("secrets", filter_by_trust),
     ("price", filter_by_price),
+    ("cordon", filter_by_cordon),
     # Last, so that a provider that is rejected for its resources is known to pass all other filters.
     ("resources", filter_by_resources),
 )

@@ -101,7 +101,7 @@ def _assign(
     homes = {*(state.info.id for state in anchors), *(id for demand in demands for id in _list_homes(demand))}
     homes = homes or set(preferred)
     linked = {s.info.id for s in providers if s.status == "active" and s.info.capabilities.tunnels}
-    obstacles = _find_obstacles(providers, anchors)
+    obstacles = find_tunnel_obstacles(providers, anchors)
     ranking = rank_providers(demands, providers, context, preferred=(homes, former), obstacles=obstacles)
     if len(homes) == 1 and not homes & linked and ranking.get_rejecting_filter(min(homes)) == "resources":
         # A shortage never moves a whole application, because all its addresses would change.
@@ -159,7 +159,7 @@ def _list_homes(demand: PlacementDemand) -> list[str]:
     return list((running | demand.replica_pins).values())
 
 
-def _find_obstacles(providers: Sequence[ProviderState], anchors: Sequence[ProviderState]) -> dict[str, str]:
+def find_tunnel_obstacles(providers: Sequence[ProviderState], anchors: Sequence[ProviderState]) -> dict[str, str]:
     """Return why each provider that cannot exchange traffic with all anchors cannot."""
     obstacles: dict[str, str] = {}
     for info in (state.info for state in providers):

@@ -20,7 +20,7 @@ from iarnet.placement.affinity import build_array_name, qualify_terms
 from iarnet.placement.capacity import allocatable_resources, group_by_ledger
 from iarnet.placement.devices import describe_device_shortage, mark_used, release_devices
 from iarnet.placement.fair_share import FairOrder, QuotaGate, group_units
-from iarnet.placement.filters import find_provider_rejection
+from iarnet.placement.filters import find_provider_rejection, without_cordon
 from iarnet.placement.placer import Booking, Placer
 from iarnet.placement.preemption import PreemptionPlanner
 from iarnet.placement.provider_ranks import Ranking, rank_providers
@@ -296,7 +296,7 @@ def require_possible_fit(
 ) -> None:
     """Raise `InsufficientCapacity` with the nearest fit if no provider could run a task even if it were idle."""
     demand = build_task_demand(spec, claim=claim)
-    idle = [_make_idle(assume_peer_limit(state)) for state in providers if not state.info.adopted_origin_id]
+    idle = [_make_idle(assume_peer_limit(without_cordon(s))) for s in providers if not s.info.adopted_origin_id]
     ranking = rank_providers([demand], idle)
     if ranking.scores and spec.gang and (count := _count_placeable(demand, idle, spec.count)) < spec.count:
         raise InsufficientCapacity(

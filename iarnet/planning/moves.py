@@ -174,6 +174,9 @@ def _require_target(target: str, state: MoveState) -> None:
     if found.status != "active":
         hint = "Restore it, or choose another provider."
         raise Conflict(f"Provider {target} is {found.status}.", where="to", hint=hint)
+    if found.is_cordoned:
+        hint = f"Run `iarnet providers uncordon {target}`, or choose another provider."
+        raise Conflict(f"Provider {target} is cordoned.", where="to", hint=hint)
 
 
 def _require_no_shared_mounts(names: Collection[str], state: MoveState) -> None:

@@ -11,7 +11,7 @@ from iarnet.models.quota import Quota
 from iarnet.models.task import Task
 from iarnet.models.task_queue import QueueSnapshot
 from iarnet.placement.explanations import PassReplay, build_queued_demand
-from iarnet.placement.filters import find_provider_rejection
+from iarnet.placement.filters import find_provider_rejection, without_cordon
 from iarnet.placement.preemption import Victim, list_leases, name_victim, release_leases, select_victims
 from iarnet.placement.provider_ranks import Ranking
 from iarnet.placement.task_queue import QueueDecision, plan_dispatch
@@ -131,9 +131,11 @@ def _select_holders(task: Task, state: ProviderState, leases: Sequence[Lease]) -
 
 
 def _try_providers_back(snapshot: QueueSnapshot, task: Task) -> Iterator[str]:
-    if not (down := {state.info.id: state.status for state in snapshot.providers if state.status != "active"}):
+    down = {state.info.id: "cordoned" for state in snapshot.providers if state.is_cordoned}
+    down |= {state.info.id: state.status for state in snapshot.providers if state.status != "active"}
+    if not down:
         return
-    providers = tuple(state.model_copy(update={"status": "active"}) for state in snapshot.providers)
+    providers = tuple(without_cordon(state).model_copy(update={"status": "active"}) for state in snapshot.providers)
     if (id := _decide(snapshot.model_copy(update={"providers": providers}), task).provider_id) in down:
         yield f"It would start on {id}, if that provider were not {down[id]}."
 

@@ -420,6 +420,9 @@ class ProviderRepository(Protocol):
         """Delete a provider's registration and state. Unknown IDs are ignored."""
         ...
 
+    async def set_cordoned(self, provider_id: str, *, is_cordoned: bool) -> None:
+        """Add or remove a provider's cordon. It outlives the provider's state, but not its registration."""
+
     async def save_state(self, state: ProviderState) -> None:
         """Store a provider's state, unless a more recent one is stored."""
         ...
@@ -777,6 +780,9 @@ class InstallationRepository(Protocol):
     async def get_or_create_owner(self, proposed: str) -> str:
         """Return the owner label of this installation's resources. The first call stores `proposed`."""
         ...
+
+    async def get_restore_time(self) -> datetime | None:
+        """Return when the store was last restored from a backup, or None if it never was."""
 
 
 class TaskRepository(Protocol):

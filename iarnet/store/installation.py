@@ -1,5 +1,7 @@
 """SQL storage of the installation's identity."""
 
+from datetime import datetime
+
 from sqlalchemy import Connection, select
 
 from iarnet.store.database import Database
@@ -18,6 +20,10 @@ class SqlInstallationRepository:
     async def get_or_create_owner(self, proposed: str) -> str:
         """Insert `proposed` if the table is empty, and return the stored owner."""
         return await self._database.write(lambda connection: _get_or_create_owner(connection, proposed))
+
+    async def get_restore_time(self) -> datetime | None:
+        """Read the time that `mark_restored` has stored."""
+        return await self._database.read(lambda connection: connection.scalar(select(installation.c.restored_at)))
 
 
 def _get_or_create_owner(connection: Connection, proposed: str) -> str:

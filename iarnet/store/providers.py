@@ -24,10 +24,18 @@ from iarnet.store.statements import (
     select_rows,
     upsert_row,
 )
-from iarnet.store.tables import last_placements, provider_states, provider_usage, registrations, usage_reports
+from iarnet.store.tables import (
+    last_placements,
+    provider_cordons,
+    provider_states,
+    provider_usage,
+    registrations,
+    usage_reports,
+)
 
 _REGISTRATIONS = select(registrations.c.registration).order_by(registrations.c.id)
 _STATES = select(provider_states.c.state).order_by(provider_states.c.id)
+_CORDONS = select(provider_cordons.c.provider_id)
 _CREATION_TIMES = select(provider_states.c.id, provider_states.c.created_at)
 _REPLACE_REGISTRATION = update(registrations).where(registrations.c.id == bindparam("provider_id"))
 _NOT_OLDER = provider_states.c.seen_at <= on_conflict_excluded_columns(provider_states).seen_at
@@ -77,11 +85,24 @@ class SqlProviderRepository:
         """Delete the registration, the state and the usage in one transaction."""
 
         def work(connection: Connection) -> None:
+            if select_rows(connection, _REGISTRATIONS, id=provider_id).first():
+                delete_rows(connection, provider_cordons, provider_id=provider_id)
             for table in (registrations, provider_states):
                 delete_rows(connection, table, id=provider_id)
             delete_rows(connection, usage_reports, kind="provider", source=provider_id)
             for table in (provider_usage, last_placements):
                 delete_rows(connection, table, provider_id=provider_id)
+
+        await self._database.write(work)
+
+    async def set_cordoned(self, provider_id: str, *, is_cordoned: bool) -> None:
+        """Insert or delete the cordon's row."""
+
+        def work(connection: Connection) -> None:
+            if is_cordoned:
+                insert_if_absent(connection, provider_cordons, {"provider_id": provider_id})
+            else:
+                delete_rows(connection, provider_cordons, provider_id=provider_id)
 
         await self._database.write(work)
 
@@ -118,6 +139,7 @@ class SqlProviderRepository:
         def work(connection: Connection) -> list[ProviderState]:
             leased, states = sum_leases(connection, now), [*select_rows(connection, _STATES).scalars()]
             states = add_groups(connection, _add_pools(states, read_pools(connection)))
+            states = _add_cordons(states, {*connection.scalars(_CORDONS)})
             reserved: defaultdict[str, Resources] = defaultdict(Resources)
             for info in (state.info for state in states if state.info.id in leased):
                 reserved[info.ledger_key] += leased[info.id]
@@ -134,3 +156,9 @@ def _add_pools(states: list[ProviderState], pools: list[Pool]) -> list[ProviderS
     """Set `pools`, replacing what was stored with a state."""
     names = (tuple(pool.name for pool in pools if pool.contains(state.info)) for state in states)
     return [s if s.pools == n else s.model_copy(update={"pools": n}) for s, n in zip(states, names, strict=True)]
+
+
+def _add_cordons(states: list[ProviderState], cordons: set[str]) -> list[ProviderState]:
+    """Set `is_cordoned`, replacing what was stored with a state."""
+    flags = ((state, state.info.id in cordons or state.info.is_cordoned_by_owner) for state in states)
+    return [s if s.is_cordoned == flag else s.model_copy(update={"is_cordoned": flag}) for s, flag in flags]

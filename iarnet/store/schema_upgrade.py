@@ -2,7 +2,7 @@
 
 from sqlalchemy import Connection, inspect, text
 
-HEAD_REVISION = "0137_from_0136"
+HEAD_REVISION = "0138_from_0137"
 """The newest revision in `migrations/versions`."""
 
 _ADVISORY_LOCK_KEY = 0x1A12_4E7  # arbitrary, but must be the same in every version
@@ -19,7 +19,7 @@ def upgrade_schema(connection: Connection) -> bool:
     """
     if connection.dialect.name == "postgresql":
         connection.execute(text("SELECT pg_advisory_xact_lock(:key)"), {"key": _ADVISORY_LOCK_KEY})
-    if _read_revision(connection) == HEAD_REVISION:
+    if read_schema_revision(connection) == HEAD_REVISION:
         return False
     # Imported lazily: the schema is almost always current, and importing Alembic takes longer than this check.
     from iarnet.store.alembic_runner import run_migrations
@@ -28,7 +28,8 @@ def upgrade_schema(connection: Connection) -> bool:
     return True
 
 
-def _read_revision(connection: Connection) -> str | None:
+def read_schema_revision(connection: Connection) -> str | None:
+    """Return the revision of the database's schema, or None if it has none."""
     if not inspect(connection).has_table("alembic_version"):
         return None
     found: str | None = connection.scalar(text("SELECT version_num FROM alembic_version"))

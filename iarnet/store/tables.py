@@ -379,6 +379,9 @@ provider_states = Table(
     Column("created_at", UtcDateTime, default=lambda context: context.get_current_parameters()["seen_at"]),
 )
 
+# No foreign key: the state of a peer's provider is deleted while the peer is down, as it is during maintenance.
+provider_cordons = Table("provider_cordons", metadata, Column("provider_id", Text, primary_key=True))
+
 leases = Table(
     "leases",
     metadata,
@@ -609,6 +612,7 @@ installation = Table(
     metadata,
     Column("only", Integer, primary_key=True, autoincrement=False),
     Column("owner", Text, nullable=False),
+    Column("restored_at", UtcDateTime),
 )
 
 # Never pruned: a run may reach a worker any time after it started, and its input must then still be known as used.

@@ -194,13 +194,21 @@ async def supervise_temporal_server(server: EmbeddedTemporalServer, launch: Temp
 
 async def stop_temporal_server(directory: Path) -> None:
     """Stop the server that runs on this directory, if any."""
-    process = _find_process(server) if (server := _find_recorded(directory)) else None
-    if process is not None:
+    await _stop(_find_recorded(directory))
+    _state_file(directory).unlink(missing_ok=True)
+
+
+async def stop_unrecorded_server(directory: Path) -> None:
+    """Stop a server that was started on this directory, which may no longer exist."""
+    await _stop(await asyncio.to_thread(_find_unrecorded, directory))
+
+
+async def _stop(server: EmbeddedTemporalServer | None) -> None:
+    if server and (process := _find_process(server)):
         process.terminate()
         await asyncio.to_thread(psutil.wait_procs, [process], 10)
         if process.is_running():
             process.kill()
-    _state_file(directory).unlink(missing_ok=True)
 
 
 def find_temporal_binary(binary: str) -> str:

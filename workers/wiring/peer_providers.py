@@ -246,7 +246,7 @@ class PeerProviderSupervisor:
                     )
             elif not before or state != before.model_copy(
                 update={"seen_at": state.seen_at, "reserved": state.reserved, "granted": state.granted}
-                | {"pools": (), "groups": ()}
+                | {"pools": (), "groups": (), "is_cordoned": False}
             ):
                 await self._store.providers.save_state(state)
         for id, before in stored.items():

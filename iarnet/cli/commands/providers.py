@@ -253,7 +253,10 @@ def _row(document: dict[str, Any]) -> tuple[Any, ...]:
         "unknown" if "memory_bytes" in state.capacity.unknown else format_size(free.memory_bytes),
         f"{format_milli_units(reserved.cpu_millis)} cores, {format_size(reserved.memory_bytes)}",
     )
-    return (info.id, info.type, colorize_status(state.status), host, *capacity, state.health.problem)
+    status = colorize_status(state.status)
+    if state.is_cordoned:
+        status = status + ", " + colorize_status("cordoned")
+    return (info.id, info.type, status, host, *capacity, state.health.problem)
 
 
 def _format_discovered_row(discovered: dict[str, Any]) -> tuple[Any, ...]:

@@ -134,6 +134,7 @@ def _describe_provider(
         trusted_with_secrets=is_trusted,
         peer_limit=_get_limit(provider),
         peer_device_limits=provider.device_share,
+        is_cordoned_by_owner=provider.is_cordoned,
         supported_models=peer.info.supported_models,
         architecture=_clean_text(provider.architecture),
         labels={_clean_text(key): _clean_text(value) for key, value in provider.labels.items()},

@@ -150,6 +150,11 @@ async def stop_envoy(paths: EnvoyPaths) -> None:
     paths.pid_file.unlink(missing_ok=True)
 
 
+def take_over_envoy(paths: EnvoyPaths, process: psutil.Process) -> None:
+    """Record an Envoy that was started at other paths. It has no sockets at these, so `find_envoy` stops it."""
+    _write_atomically(paths.pid_file, json.dumps(asdict(EnvoyProcess(process.pid, process.create_time()))))
+
+
 def find_envoy_binary(binary: str = "") -> str:
     """Return the path of the configured Envoy binary, or else of the bundled one. Raises `PrerequisiteMissing`."""
     path = binary or _bundled_binary()

@@ -1,0 +1,91 @@
+"""The plan that drains a provider, derived from the store."""
+
+from contextlib import suppress
+
+from iarnet.planning.moves import MoveState
+from iarnet.volumes.moves import load_move_state
+
+from api.context import ApiContext
+from iarnet.errors import Conflict, InsufficientCapacity, NotFound
+from iarnet.models.drain import DrainMove, DrainPlan, DrainRemainder
+from iarnet.models.provider import ProviderState
+from iarnet.models.scheduler import PlacementContext
+from iarnet.models.task import ACTIVE_STATES, TaskKind
+from iarnet.models.workload import is_task_app
+from iarnet.planning.data_location import is_volume_of
+from iarnet.scheduling.context import PlacementContexts
+from iarnet.scheduling.drain_targets import DrainPlanner, list_resident_components
+from iarnet.store.base import Store
+
+_TASK_HINTS: dict[TaskKind, str] = {
+    "task": "Wait for it to end, or run `iarnet tasks stop {}`.",
+    "claim": "Release it with `iarnet claims release {}`, and create it again.",
+    "allocation": "Wait for it to expire, or run `iarnet allocations release {}`.",
+}
+
+
+async def load_drain_plan(context: ApiContext, source: ProviderState, target: ProviderState | None) -> DrainPlan:
+    """Plan the moves of all applications off a provider. Raises `Conflict` if `target` is that provider."""
+    store, id = context.store, source.info.id
+    if target and target.info.id == id:
+        raise Conflict(f"{id} cannot be drained to itself.", where="to", hint="Choose another target, or none.")
+    planner = DrainPlanner(source, await store.providers.list_states(), target)
+    contexts = PlacementContexts(store, context.node, PlacementContext(policy=context.configured_policy))
+    unused = {(each.app, each.key) for each in await store.volumes.list() if each.provider_id == id}
+    running = {instance.app for instance in await store.instances.list(provider_id=id)}
+    moves: list[DrainMove] = []
+    remaining: list[DrainRemainder] = []
+    for state in await _load_states(store, running | {app for app, _ in unused}):
+        app, components = state.app.name, list_resident_components(state, id)
+        if not components and app not in running:
+            continue
+        holders = [each for each in components if id in state.list_data_providers([each])]
+        unused -= {(app, each.key) for each in state.volumes if any(is_volume_of(c, each.key) for c in holders)}
+        placement = await contexts.load_for_app(app, [each.placement for each in components if each.placement])
+        try:
+            moves.append(
+                DrainMove(app=app, plan=planner.plan(state, await store.firewall.list_rules(app), placement))
+            )
+        except (Conflict, InsufficientCapacity) as error:
+            remaining.append(DrainRemainder(kind="application", name=app, reason=error.message, hint=error.hint))
+    return DrainPlan(
+        provider_id=id,
+        moves=tuple(moves),
+        remaining=(*remaining, *await _list_tasks(store, id), *await _list_leases(store, id)),
+        unused_volumes=tuple(sorted(f"{app}/{key}" for app, key in unused if not is_task_app(app))),
+    )
+
+
+async def _load_states(store: Store, apps: set[str]) -> list[MoveState]:
+    states: list[MoveState] = []
+    for app in sorted(each for each in apps if not is_task_app(each)):
+        with suppress(NotFound):  # volumes outlive their application
+            states.append(await load_move_state(store, app))
+    return states
+
+
+async def _list_tasks(store: Store, provider_id: str) -> list[DrainRemainder]:
+    return [
+        DrainRemainder(
+            kind=task.kind,
+            name=task.id,
+            reason="Only applications move.",
+            hint=_TASK_HINTS[task.kind].format(task.id),
+        )
+        for task in await store.tasks.list_tasks(ACTIVE_STATES)
+        if task.active_attempt and task.active_attempt.provider_id == provider_id
+    ]
+
+
+async def _list_leases(store: Store, provider_id: str) -> list[DrainRemainder]:
+    return [
+        DrainRemainder(
+            kind="lease",
+            name=lease.id,
+            reason=f"It belongs to node {lease.origin_name}.",
+            hint=f"Drain this provider on that node, or run `iarnet leases evict {lease.id}`.",
+        )
+        for lease in await store.peer_leases.list(provider_id=provider_id)
+        # A lease for tasks stays open while it is idle.
+        if lease.is_open and (not is_task_app(lease.app) or await store.ledger.list_leases(app=lease.ledger_app))
+    ]

@@ -1,0 +1,97 @@
+"""The `providers cordon`, `providers uncordon` and `providers drain` commands."""
+
+from typing import Annotated, Any
+
+import typer
+
+from iarnet.cli.arguments import YesOption, confirm_action
+from iarnet.cli.exit_codes import EXIT_FAILED
+from iarnet.cli.output import to_single_line
+from iarnet.cli.progress import follow_run
+from iarnet.cli.session import CliSession, get_session
+from iarnet.errors import Conflict
+
+_ProviderArgument = Annotated[str, typer.Argument(metavar="ID", help="Provider ID.", show_default=False)]
+
+
+def cordon_provider(ctx: typer.Context, provider: _ProviderArgument) -> None:
+    """Keep new work off a provider.
+
+    What runs there keeps running, and its applications can still be deployed.
+    """
+    session = get_session(ctx)
+    session.output.print_result(session.client.put("providers", provider, "cordon", body={}), f"Cordoned {provider}.")
+
+
+def uncordon_provider(ctx: typer.Context, provider: _ProviderArgument) -> None:
+    """Let a cordoned provider take new work again.
+
+    Nothing moves back to it.
+    """
+    session = get_session(ctx)
+    state = session.client.delete("providers", provider, "cordon")
+    if state["is_cordoned"]:
+        message = f"This node has no cordon on {provider} now, but its owner has one."
+        raise Conflict(message, where=provider, hint="Run `iarnet providers uncordon` on the node that owns it.")
+    session.output.print_result(state, f"Uncordoned {provider}.")
+
+
+def drain_provider(
+    ctx: typer.Context,
+    provider: _ProviderArgument,
+    to: Annotated[
+        str, typer.Option(metavar="PROVIDER", help="The target of all moves. By default, placement chooses.")
+    ] = "",
+    dry_run: Annotated[bool, typer.Option("--dry-run", help="Only show the plan.")] = False,
+    yes: YesOption = False,
+) -> None:
+    """Cordon a provider, and move its applications to others.
+
+    Shows the plan first, and then moves one application at a time. Stops at the first move that fails. Exits with 1
+    if any work remains on the provider. Run it again to continue.
+    """
+    session = get_session(ctx)
+    output, plan = session.output, session.client.get("providers", provider, "drain-plan", to=to or None)
+    if not output.json:
+        _print_plan(session, plan)
+    if dry_run:
+        return output.print_result(plan)
+    if plan["moves"]:
+        confirm_action(session, f"Cordon {provider} and start these moves?", yes=yes)
+    session.client.put("providers", provider, "cordon", body={})
+    moves = [_run_move(session, each["app"], each["plan"]) for each in plan["moves"]]
+    rest = session.client.get("providers", provider, "drain-plan", to=to or None)
+    # An application that has arrived since the plan was shown is not moved without being shown first.
+    left = [*(each["app"] for each in rest["moves"]), *(each["name"] for each in rest["remaining"])]
+    text = f"{provider} is cordoned, but still has {', '.join(left)}." if left else f"Drained {provider}."
+    for move in (each for each in moves if each["spare_copy"]):
+        text += f"\nThe old volumes of {move['app']} stay until you run `iarnet moves confirm {move['app']}`."
+    output.print_result({"moves": moves, "plan": rest}, text)
+    if left:
+        raise typer.Exit(EXIT_FAILED)
+    return None
+
+
+def _run_move(session: CliSession, app: str, plan: dict[str, Any]) -> dict[str, Any]:
+    started = session.client.post("moves", body={"app": app, "components": plan["components"], "to": plan["target"]})
+    follow_run(session, started["run"])
+    return dict(session.client.get("moves", app, started["move"]["id"]))
+
+
+def _print_plan(session: CliSession, plan: dict[str, Any]) -> None:
+    output = session.output
+    if plan["moves"]:
+        output.print_table(("application", "components", "to", "volumes"), map(_format_row, plan["moves"]))
+    else:
+        output.print_text("There is nothing to move.")
+    for each in plan["remaining"]:
+        line = f"{each['kind']} {each['name']} stays: {each['reason']} {each['hint']}"
+        output.print_text(to_single_line(line), style="yellow")
+    if plan["unused_volumes"]:
+        output.print_text(f"Volumes that are not in use stay: {', '.join(plan['unused_volumes'])}")
+
+
+def _format_row(move: dict[str, Any]) -> tuple[str, ...]:
+    plan = move["plan"]
+    volumes = ", ".join(volume["key"] for volume in plan["volumes"])
+    return (move["app"], ", ".join(plan["components"]), plan["target"], volumes)

@@ -1,0 +1,139 @@
+"""Snapshots of the whole store as SQLite files, which can be taken from and loaded into either kind of database."""
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from datetime import datetime
+from pathlib import Path
+from typing import Any
+
+from alembic.script import ScriptDirectory
+from sqlalchemy import (
+    URL,
+    BigInteger,
+    Connection,
+    DateTime,
+    Integer,
+    MetaData,
+    TableClause,
+    column,
+    create_engine,
+    func,
+    inspect,
+    select,
+    table,
+    update,
+)
+from sqlalchemy.types import TypeEngine
+
+from iarnet.errors import Conflict, InvalidConfig
+from iarnet.store.alembic_runner import MIGRATIONS_DIR, run_migrations
+from iarnet.store.columns import UtcDateTime
+from iarnet.store.database import format_database_url, translate_database_errors
+from iarnet.store.schema_upgrade import read_schema_revision, upgrade_schema
+from iarnet.store.tables import apps, change_log, installation, metadata
+
+_SKIPPED_TABLES = ("alembic_version", change_log.name)
+# A row may hold a chunk of a task's files.
+_BATCH_ROWS = 64
+_EPOCH_MARGIN = 1000
+
+
+def find_owner(connection: Connection) -> str | None:
+    """Return the owner label of the installation in a database of any version, or None if no node has used it."""
+    if not inspect(connection).has_table(installation.name):
+        return None
+    return connection.scalar(select(installation.c.owner))
+
+
+def write_snapshot(connection: Connection, file: Path) -> None:
+    """Copy all rows as of one moment into a new SQLite file with the same version of the schema.
+
+    `connection` is in a transaction that has not been used yet. Writers are not blocked.
+
+    Raises:
+        InvalidConfig: The schema is from a newer version.
+    """
+    if connection.dialect.name == "postgresql":
+        connection.exec_driver_sql("SET TRANSACTION ISOLATION LEVEL REPEATABLE READ, READ ONLY")
+    revision = _require_known_revision(connection)
+    with _connect(file) as snapshot:
+        run_migrations(snapshot, revision)
+        _replace_rows(_list_tables(snapshot), source=connection, target=snapshot)
+
+
+def load_snapshot(connection: Connection, file: Path, *, taken_at: datetime, now: datetime) -> None:
+    """Fill an unused database from a snapshot with the current schema, in the caller's transaction.
+
+    Raises:
+        Conflict: A node has used the database.
+        InvalidConfig: The snapshot or the database is from a newer version.
+    """
+    upgrade_schema(connection)
+    if find_owner(connection):
+        where = format_database_url(connection.engine.url)
+        raise Conflict("The database is in use.", where=where, hint="Set database_url to an empty database.")
+    with _connect(file) as snapshot:
+        _require_known_revision(snapshot)
+        _replace_rows(_list_tables(snapshot), source=snapshot, target=connection)
+    if connection.dialect.name == "postgresql":
+        _advance_sequences(connection)
+    # Providers reject an epoch below one that they have seen. No application changes more than once per second, so
+    # this also exceeds the epochs that followed an earlier restore of the same snapshot.
+    skipped = _EPOCH_MARGIN + max(0, int((now - taken_at).total_seconds()))
+    connection.execute(update(apps).values(epoch=apps.c.epoch + skipped))
+    connection.execute(update(installation).values(restored_at=now))
+
+
+def _require_known_revision(connection: Connection) -> str:
+    revision = read_schema_revision(connection) or ""
+    if revision not in {script.revision for script in ScriptDirectory(str(MIGRATIONS_DIR)).walk_revisions()}:
+        raise InvalidConfig(
+            f"The store has the schema {revision}, which this version of IARNet does not know.",
+            where="database_url",
+            hint="Use the version of IARNet that the node runs.",
+        )
+    return revision
+
+
+@contextmanager
+def _connect(file: Path) -> Iterator[Connection]:
+    url = URL.create("sqlite", database=str(file))
+    engine = create_engine(url)
+    try:
+        with translate_database_errors(url), engine.begin() as connection:
+            yield connection
+    finally:
+        engine.dispose()
+
+
+def _list_tables(snapshot: Connection) -> list[TableClause]:
+    """Return the snapshot's tables, each after those that it refers to. Documents stay text, so no field is lost."""
+    reflected = MetaData()
+    reflected.reflect(snapshot)
+    return [
+        table(each.name, *(column(c.name, _make_portable(c.type)) for c in each.columns))
+        for each in reflected.sorted_tables
+        if each.name not in _SKIPPED_TABLES
+    ]
+
+
+def _make_portable(kind: TypeEngine[Any]) -> TypeEngine[Any]:
+    if isinstance(kind, DateTime):
+        return UtcDateTime()
+    return BigInteger() if isinstance(kind, Integer) else kind.as_generic()
+
+
+def _replace_rows(tables: list[TableClause], *, source: Connection, target: Connection) -> None:
+    # Migrations insert some rows.
+    for each in reversed(tables):
+        target.execute(each.delete())
+    for each in tables:
+        rows = source.execute(select(each).execution_options(yield_per=_BATCH_ROWS))
+        for batch in rows.mappings().partitions():
+            target.execute(each.insert(), [dict(row) for row in batch])
+
+
+def _advance_sequences(connection: Connection) -> None:
+    for each in metadata.sorted_tables:
+        if (key := each.autoincrement_column) is not None:
+            connection.execute(select(func.setval(func.pg_get_serial_sequence(each.name, key.name), func.max(key))))

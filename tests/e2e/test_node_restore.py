@@ -1,0 +1,97 @@
+"""A node that is restored from its backup into an empty directory manages its running applications again."""
+
+import shutil
+from contextlib import suppress
+from pathlib import Path
+
+import docker
+import httpx
+import pytest
+
+from tests.backups import require_restic
+from tests.contract.docker_engine import sweeping_client
+from tests.e2e.busybox import application, server, worker
+from tests.e2e.harness import HTTP, NodeProcess, until
+from tests.e2e.tasks import describe_script, get_task, submit, wait_for_end, wait_for_output
+
+pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
+
+WITHIN_S = 120
+QUICK = {"stop_grace_period": "1s"}
+
+
+def is_serving(url: str) -> bool:
+    with suppress(httpx.HTTPError):
+        return HTTP.get(url, timeout=5).text == "ok\n"
+    return False
+
+
+def list_running(engine: docker.APIClient, node: NodeProcess, app: str) -> set[str]:
+    return {
+        c["Id"] for c in engine.containers(filters={"label": [f"iarnet.owner={node.owner}", f"iarnet.app={app}"]})
+    }
+
+
+def get_status(node: NodeProcess, app: str) -> str:
+    return str(node.api("GET", f"/api/v1/apps/{app}").json()["status"])
+
+
+def test_restored_node_manages_its_applications(tmp_path: Path, docker_url: str, repositories: Path) -> None:
+    require_restic()
+    old = NodeProcess(tmp_path / "old", docker_url)
+    new = NodeProcess(tmp_path / "new", docker_url, old.name)
+    (tmp_path / "key").write_text("correct horse")
+    repository = (str(tmp_path / "repository"), "--key-file", str(tmp_path / "key"))
+    with sweeping_client(docker_url, old.name) as engine:
+        try:
+            old.up()
+            old.api("PUT", "/api/v1/secrets/password", {"value": "hunter22"}).raise_for_status()
+            source = application(repositories / "phoenix", server(volumes="{data: /data}", **QUICK))
+            old.ok("deploy", source.url, "--name", "phoenix", "--secret", "web.env.PASSWORD=password")
+            old.ok("exec", "phoenix", "web", "--", "sh", "-c", "echo kept > /data/file")
+            idle = application(repositories / "idle", worker("idle", **QUICK))
+            old.ok("deploy", idle.url, "--name", "updated")
+            (task,) = submit(old, describe_script("echo started; sleep 1000"))
+            wait_for_output(old, task, "started")
+            old.ok("node", "backup", *repository, "--init")
+
+            old.ok("deploy", "updated", "--set", "idle.env.VERSION=2")
+            old.ok("deploy", idle.url, "--name", "newcomer")
+            url, token, apps = old.address("phoenix"), old.token, ("phoenix", "updated", "newcomer", "iarnet-tasks")
+            before = {app: list_running(engine, old, app) for app in apps}
+            old.kill()
+            # Its Envoy and its Temporal server still run, and nothing records them any more.
+            shutil.rmtree(old.data)
+
+            new.directory.mkdir()
+            new.ok("node", "restore", *repository)
+            assert is_serving(url)
+            new.up()
+            assert new.token == token
+            until(lambda: get_status(new, "updated") == "degraded", "the later deployment is noticed", WITHIN_S)
+            assert "has changed since the node's backup" in new.ok("events", "updated").out
+            until(lambda: is_serving(url), "the new gateway serves the same address", WITHIN_S)
+
+            (container,) = before["phoenix"]
+            engine.kill(container)
+            until(lambda: list_running(engine, new, "phoenix"), "the container is restarted", WITHIN_S)
+            assert {app: list_running(engine, new, app) for app in apps} == before
+
+            source.write("README", "later").commit()
+            new.ok("deploy", "phoenix", "--set", "web.env.VERSION=2")
+            assert list_running(engine, new, "phoenix") != before["phoenix"]
+            read = new.ok("exec", "phoenix", "web", "--", "sh", "-c", 'cat /data/file; [ "$PASSWORD" = hunter22 ]')
+            assert (read.out, new.address("phoenix"), is_serving(url)) == ("kept\n", url, True)
+
+            assert get_task(new, task)["state"] == "running"
+            new.ok("tasks", "stop", task)
+            assert wait_for_end(new, task)["state"] == "stopped"
+
+            new.ok("deploy", "updated")
+            assert (get_status(new, "updated"), len(list_running(engine, new, "updated"))) == ("running", 1)
+            assert list_running(engine, new, "newcomer") == before["newcomer"]
+            new.ok("reconcile")
+            assert not list_running(engine, new, "newcomer")
+        finally:
+            for node in (new, old):
+                node.cleanup()
