@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+import shlex
 import statistics
 from pathlib import Path
 from typing import Any
@@ -47,7 +48,7 @@ async def run(generator: LoadGenerator, directory: Path, options: Options) -> li
 def _measure(directory: Path, options: Options) -> list[BenchmarkResult]:
     size_mib = max(16, round(1024 * options.scale))
     keys = {"image": HELPER_IMAGE, "volumes": "{data: /data}", "placement": "{provider: local-docker}"}
-    store = server("store", json.dumps(["python3", "-c", _SERVER]), publish="false", **keys)
+    store = server("store", json.dumps(shlex.join(["python3", "-c", _SERVER])), publish="false", **keys)
     with run_network(directory, 2, images=(HELPER_IMAGE,)) as (_, (controller, peer)):
         controller.ok("deploy", application(directory / "pages", store).url, "--name", "pages")
         controller.ok("exec", "pages", "store", "--", "python3", "-c", _FILL, str(size_mib))

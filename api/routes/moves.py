@@ -90,7 +90,7 @@ async def start_move(
     operation_id="planMove",
     summary="Preview a move",
     responses=error_responses(NotFound, Conflict, ChangeInProgress, VolumeUnavailable),
-    dependencies=[require("app.read", "app")],
+    dependencies=[require("app.move", "app")],
 )
 async def preview_move(body: MoveBody, context: ContextDep, access: AccessDep) -> MovePlan:
     """Return the components and volumes that would move. The target's capacity is checked only by the move itself."""

@@ -1,6 +1,7 @@
 """PostgreSQL moves under a continuous writer, while the node is killed at every step, and loses no row."""
 
 import json
+import shlex
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack
 from dataclasses import dataclass
@@ -52,7 +53,7 @@ _MANIFEST = {
         "writer": {
             "kind": "worker",
             "image": POSTGRES,
-            "command": ["sh", "-c", _WRITER],
+            "command": shlex.join(["sh", "-c", _WRITER]),
             "env": {"PGHOST": "db", "PGUSER": "postgres", "PGCONNECT_TIMEOUT": "3"},
             "health": "none",
             "needs": ["db"],
