@@ -12,7 +12,7 @@ from iarnet.models.app import App
 from iarnet.models.app_details import AppDetails
 from iarnet.models.component import HEALTH_CHECK_HOST, Component
 from iarnet.models.instance import Instance
-from iarnet.models.listen_address import join_host_port
+from iarnet.models.listen_address import ALL_INTERFACES, join_host_port, parse_host_ip, select_listen_address
 from iarnet.models.managed_resource import ManagedResource
 from iarnet.models.project import ProjectFilter, is_visible
 from iarnet.models.provider import ProviderState
@@ -27,12 +27,14 @@ from iarnet.models.service_registry import (
     ServiceRegistration,
     ServiceStatus,
 )
+from iarnet.models.traffic import Endpoint
 from iarnet.models.workload import is_task_app
 from iarnet.services.address_policy import Reach
 from iarnet.services.targets import Target
 from iarnet.store.base import Store
 
 _LOOPBACK_HOSTS = ("localhost", "127.0.0.1", "::1")
+_APPLICATION: Reach = "application"
 
 
 class CatalogItem(NamedTuple):
@@ -49,18 +51,19 @@ class CatalogItem(NamedTuple):
 
 @dataclass(frozen=True)
 class CatalogSite:
-    """Where the registry runs: the node's name, the ID of its local engine, and its configured services."""
+    """Where the registry runs: the node's name, its local engine, and its configured services."""
 
     node: str = ""
     local_provider_id: str = ""
     configured: tuple[ServiceRegistration, ...] = ()
+    publish_address: str = ALL_INTERFACES
 
 
 @dataclass(frozen=True)
 class _Surroundings:
     site: CatalogSite
     providers: Mapping[str, ProviderState]
-    suspended: frozenset[tuple[str, str]]
+    endpoints: Mapping[tuple[str, str], Sequence[Endpoint]]
     bindings: Sequence[ResourceBinding]
 
 
@@ -105,11 +108,13 @@ class ServiceCatalog:
         store = self._store
         apps = [app for app in apps if not is_task_app(app.name)]
         details = {each.app.name: each for each in await store.app_details.load(apps, self._site.local_provider_id)}
-        endpoints = await store.traffic.list_endpoints(only_app)
+        endpoints: dict[tuple[str, str], list[Endpoint]] = {}
+        for endpoint in await store.traffic.list_endpoints(only_app):
+            endpoints.setdefault((endpoint.app, endpoint.component), []).append(endpoint)
         around = _Surroundings(
             self._site,
             {state.info.id: state for state in await store.providers.list_states()},
-            frozenset((each.instance, each.provider_id) for each in endpoints if each.state != "active"),
+            endpoints,
             await store.resource_bindings.list_bindings(only_app),
         )
         items = [
@@ -205,7 +210,7 @@ def _describe_component(app: AppDetails, component: Component, around: _Surround
         problem = (
             ""
             if target
-            else "It does not run on this node's engine, and has no published port that this node reaches."
+            else "It has no published port that this node reaches, and no ready instance on this node's engine."
         )
     entry = ServiceEntry(
         name=f"{name}.{component.name}",
@@ -233,7 +238,10 @@ def _describe_instance(instance: Instance, around: _Surroundings) -> ServiceEndp
         return ServiceEndpoint(address=instance.name, health="unknown", message="Its provider is unreachable.")
     if instance.state != "running":
         return ServiceEndpoint(address=instance.name, health="unhealthy", message=f"Its state is {instance.state}.")
-    if (instance.name, instance.provider_id) in around.suspended:
+    states = {
+        (e.instance, e.provider_id): e.state for e in around.endpoints.get((instance.app, instance.component), ())
+    }
+    if states.get((instance.name, instance.provider_id), "active") != "active":
         return ServiceEndpoint(address=instance.name, health="unhealthy", message="It gets no new requests.")
     return ServiceEndpoint(address=instance.name, health="healthy")
 
@@ -241,12 +249,17 @@ def _describe_instance(instance: Instance, around: _Surroundings) -> ServiceEndp
 def _locate_component(
     app: AppDetails, instances: Sequence[Instance], port: tuple[str, int], around: _Surroundings
 ) -> Target | None:
-    """Return the component's address at the local gateway, or else its published ports."""
-    for service in app.services:
-        if (service.component, service.port) == port and service.provider_id == around.site.local_provider_id:
-            origin = Origin("http", service.address, service.port)
-            return Target(((origin, "application"),), is_balanced=True, host_header=HEALTH_CHECK_HOST)
-    origins = tuple(sorted(set(_list_published(app, instances, port, around))))
+    """Return the component's published ports, or else its instances on the local engine.
+
+    Its address at the application's gateway is no option: that accepts only the application's own network, and
+    the engine masquerades this machine's connections.
+    """
+    instances_here = (
+        (Origin("http", each.address, port[1]), _APPLICATION)
+        for each in around.endpoints.get((app.app.name, port[0]), ())
+        if each.state == "active" and each.revision and each.provider_id == around.site.local_provider_id
+    )
+    origins = tuple(sorted({*_list_published(app, instances, port, around)} or {*instances_here}))
     return Target(origins, host_header=HEALTH_CHECK_HOST) if origins else None
 
 
@@ -265,6 +278,8 @@ def _list_published(
         info, site = around.providers[provider_id].info, around.site
         # On any other machine, a loopback address would name some unrelated server of this one.
         is_here = not info.node_id and info.host in _LOOPBACK_HOSTS and info.home in ("", site.node)
+        if provider_id == site.local_provider_id:
+            host = parse_host_ip(select_listen_address(host or None, site.publish_address))
         host = host or info.host
         if is_here or host not in _LOOPBACK_HOSTS:
             with suppress(ValueError):

@@ -114,7 +114,7 @@ def _cluster(upstream: Upstream, ca_file: str) -> Json:
         load_assignment={"cluster_name": name, "endpoints": [{"lb_endpoints": endpoints}]},
         transport_socket_matches=[_match_tls(host, ca_file) for host in tls_hosts],
         typed_extension_protocol_options={"envoy.extensions.upstreams.http.v3.HttpProtocolOptions": options},
-        **({} if target.is_balanced else _build_checks(target)),
+        **_build_checks(target),
     )
 
 

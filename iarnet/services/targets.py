@@ -19,7 +19,6 @@ class Target:
     Attributes:
         origins: Its servers, each with the addresses that it may have.
         health_path: The path of the health check. Without one, only connecting is checked.
-        is_balanced: The server is the application's own gateway, which checks and ejects instances by itself.
         host_header: Replaces the `Host` header, which otherwise names the endpoint.
     """
 
@@ -28,7 +27,6 @@ class Target:
     health_interval_s: float = 5.0
     timeout_s: float = DEFAULT_TIMEOUT_S
     circuit_breaker: CircuitBreaker = field(default_factory=CircuitBreaker)
-    is_balanced: bool = False
     host_header: str = ""
 
 

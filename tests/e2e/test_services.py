@@ -130,9 +130,9 @@ def test_own_ports_are_refused_even_for_the_administrator(site: Site) -> None:
         assert refused.get("code") == "InvalidUrl", url
 
 
-def test_unpublished_component_is_called_exposed_and_configured(site: Site, repositories: Path) -> None:
+def test_components_are_called_exposed_and_configured(site: Site, repositories: Path) -> None:
     node = site.node
-    source = application(repositories / "catalog", server(publish="false"), server("api", publish="false"))
+    source = application(repositories / "catalog", server(), server("api", publish="false", replicas="2"))
     node.ok("deploy", source.url, "--name", "catalog")
     assert "catalog.api" in node.ok("services", "ls").out
     for service in ("catalog.web", "catalog.api"):

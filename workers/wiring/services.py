@@ -47,7 +47,10 @@ async def open_service_registry(settings: Settings, store: Store, clock: Clock) 
         )
         for name, each in settings.services.items()
     )
-    catalog = ServiceCatalog(store, CatalogSite(settings.node_name, get_local_provider_id(settings), configured))
+    site = CatalogSite(
+        settings.node_name, get_local_provider_id(settings), configured, settings.docker.publish_address
+    )
+    catalog = ServiceCatalog(store, site)
     policy = AddressPolicy(build_address_rules(settings))
     create_gateway = partial(asyncio.to_thread, _create_gateway, settings)
     may_be_running = (settings.data_dir / "services" / "process.json").exists()

@@ -17,7 +17,7 @@ from api.rpc.server import create_grpc_server
 from iarnet.models.audit import AuditFilter
 from iarnet.models.managed_resource import ManagedResource, ResourceHealth
 from iarnet.models.service_registry import Origin, ServiceId
-from iarnet.models.traffic import Service
+from iarnet.models.traffic import Endpoint
 from iarnet.rpc import services_pb2 as pb
 from iarnet.services.address_policy import AddressPolicy, AddressRules
 from iarnet.services.catalog import CatalogSite, ServiceCatalog
@@ -73,25 +73,24 @@ async def test_components_and_resources_register_automatically(client: httpx.Asy
     assert (await client.delete(f"{SERVICES}/shop.web")).status_code == 409
 
 
-async def test_component_is_called_at_the_local_gateway_or_else_at_its_published_port(shop: ApiContext) -> None:
+async def test_component_is_called_at_its_published_port_or_else_at_its_local_instances(shop: ApiContext) -> None:
     async def locate(local_provider_id: str) -> object:
         catalog = ServiceCatalog(shop.store, CatalogSite("here", local_provider_id))
         item = await catalog.find(ServiceId("default", "shop.web"), shop.clock())
         assert item
         return item.target and item.target.origins
 
-    where: dict[str, Any] = {"app": "shop", "component": "web", "port": 80, "provider_id": "memory"}
-    await shop.store.traffic.set_services(
-        "shop", "memory", [Service(**where, address="10.210.0.1", subnet="10.210.0.0/25")]
-    )
-    assert await locate("memory") == ((Origin("http", "10.210.0.1", 80), "application"),)
-    assert await locate("other") == ((Origin("http", "localhost", 32768), "machine"),)
+    where: dict[str, Any] = {"app": "shop", "component": "web", "provider_id": "memory", "revision": 2}
+    await shop.store.traffic.put_endpoint(Endpoint(**where, instance="new", address="10.210.0.2"))
+    await shop.store.traffic.put_endpoint(Endpoint(**where, instance="old", address="10.210.0.3", state="draining"))
+    assert await locate("memory") == ((Origin("http", "localhost", 32768), "machine"),)
     # A loopback port of another node's machine is some unrelated server on this one.
     state = next(each for each in await shop.store.providers.list_states() if each.info.id == "memory")
     await shop.store.providers.save_state(
         state.model_copy(update={"info": state.info.model_copy(update={"home": "far"})})
     )
     assert await locate("other") is None
+    assert await locate("memory") == ((Origin("http", "10.210.0.2", 80), "application"),)
 
 
 @pytest.mark.parametrize(
