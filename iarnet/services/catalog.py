@@ -11,7 +11,7 @@ from iarnet.errors import NotFound
 from iarnet.models.app import App
 from iarnet.models.app_details import AppDetails
 from iarnet.models.component import HEALTH_CHECK_HOST, Component
-from iarnet.models.instance import Instance
+from iarnet.models.instance import Instance, PortBinding
 from iarnet.models.listen_address import ALL_INTERFACES, join_host_port, parse_host_ip, select_listen_address
 from iarnet.models.managed_resource import ManagedResource
 from iarnet.models.project import ProjectFilter, is_visible
@@ -27,7 +27,7 @@ from iarnet.models.service_registry import (
     ServiceRegistration,
     ServiceStatus,
 )
-from iarnet.models.traffic import Endpoint
+from iarnet.models.traffic import Endpoint, Service
 from iarnet.models.workload import is_task_app
 from iarnet.services.address_policy import Reach
 from iarnet.services.targets import Target
@@ -266,22 +266,24 @@ def _locate_component(
 def _list_published(
     app: AppDetails, instances: Sequence[Instance], port: tuple[str, int], around: _Surroundings
 ) -> Iterator[tuple[Origin, Reach]]:
-    served = [
-        (s.provider_id, s.host_ip or s.public_host, s.host_port)
-        for s in app.services
-        if (s.component, s.port) == port
+    served: list[tuple[str, Service | PortBinding, str]] = [
+        (s.provider_id, s, s.public_host) for s in app.services if (s.component, s.port) == port
     ]
-    direct = [(i.provider_id, p.host_ip, p.host_port) for i in instances for p in i.ports if p.port == port[1]]
-    for provider_id, host, host_port in (*served, *direct):
-        if not host_port or provider_id not in around.providers:
+    running = (each for each in instances if each.state == "running")
+    direct = [(i.provider_id, p, "") for i in running for p in i.ports if p.port == port[1]]
+    for provider_id, published, public_host in (*served, *direct):
+        if not published.host_port or provider_id not in around.providers:
             continue
         info, site = around.providers[provider_id].info, around.site
-        # On any other machine, a loopback address would name some unrelated server of this one.
         is_here = not info.node_id and info.host in _LOOPBACK_HOSTS and info.home in ("", site.node)
+        host = public_host or info.host
+        own_hosts = {None, host}
         if provider_id == site.local_provider_id:
-            host = parse_host_ip(select_listen_address(host or None, site.publish_address))
-        host = host or info.host
-        if is_here or host not in _LOOPBACK_HOSTS:
+            host = parse_host_ip(select_listen_address(published.host_ip, site.publish_address)) or host
+            own_hosts |= {"127.0.0.1", site.publish_address}
+        # A deployer chooses `host_ip`, and must not be able to direct the node to another server with it.
+        # The loopback port of another machine would also be some unrelated server of this one.
+        if published.host_ip in own_hosts and (is_here or host not in _LOOPBACK_HOSTS):
             with suppress(ValueError):
-                reach: Reach = "private" if info.node_id else "machine"
-                yield Origin.parse(f"http://{join_host_port(host, host_port)}"), reach
+                reach: Reach = "machine" if is_here else "private"
+                yield Origin.parse(f"http://{join_host_port(host, published.host_port)}"), reach

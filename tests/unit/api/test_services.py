@@ -17,7 +17,7 @@ from api.rpc.server import create_grpc_server
 from iarnet.models.audit import AuditFilter
 from iarnet.models.managed_resource import ManagedResource, ResourceHealth
 from iarnet.models.service_registry import Origin, ServiceId
-from iarnet.models.traffic import Endpoint
+from iarnet.models.traffic import Endpoint, Service
 from iarnet.rpc import services_pb2 as pb
 from iarnet.services.address_policy import AddressPolicy, AddressRules
 from iarnet.services.catalog import CatalogSite, ServiceCatalog
@@ -83,6 +83,15 @@ async def test_component_is_called_at_its_published_port_or_else_at_its_local_in
     where: dict[str, Any] = {"app": "shop", "component": "web", "provider_id": "memory", "revision": 2}
     await shop.store.traffic.put_endpoint(Endpoint(**where, instance="new", address="10.210.0.2"))
     await shop.store.traffic.put_endpoint(Endpoint(**where, instance="old", address="10.210.0.3", state="draining"))
+    chosen: dict[str, Any] = {
+        "address": "10.210.0.1",
+        "subnet": "10.210.0.0/25",
+        "host_ip": "10.9.9.9",
+        "host_port": 22,
+    }
+    await shop.store.traffic.set_services(
+        "shop", "memory", [Service(app="shop", component="web", provider_id="memory", port=80, **chosen)]
+    )
     assert await locate("memory") == ((Origin("http", "localhost", 32768), "machine"),)
     # A loopback port of another node's machine is some unrelated server on this one.
     state = next(each for each in await shop.store.providers.list_states() if each.info.id == "memory")
