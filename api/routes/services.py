@@ -81,7 +81,7 @@ class ServiceCallResult(Value):
 
 
 class ServiceKey(Value):
-    """Where to call a service directly, and the value of the header `X-IARNet-Key`, which is shown only once."""
+    """A service's direct URL, and the value of the header `X-IARNet-Key`, which is shown only once."""
 
     url: str = Field(examples=["http://127.0.0.1:8090/default/billing/"])
     key: str

@@ -30,7 +30,7 @@ ContextSource = Callable[[], ApiContext]
 
 
 class Admission(NamedTuple):
-    """What the server has established about a call before its method runs."""
+    """The caller and the permission of a call that the server has admitted."""
 
     principal: Principal
     action: Action

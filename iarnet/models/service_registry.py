@@ -73,7 +73,7 @@ def _require_size(value: object) -> str:
 
 
 class DeclaredResources(Value):
-    """What an external service says that it uses. It is listed with the service, and reserves nothing."""
+    """The resources that an external service says it uses. They are listed, not reserved."""
 
     cpu: Annotated[str, BeforeValidator(_require_count)] | None = Field(default=None, examples=["2"])
     memory: Annotated[str, BeforeValidator(_require_size)] | None = Field(default=None, examples=["4Gi"])
@@ -82,7 +82,7 @@ class DeclaredResources(Value):
 
 
 class CircuitBreaker(Value):
-    """When the gateway refuses calls instead of passing them on.
+    """The limits beyond which the gateway refuses calls.
 
     Calls beyond `max_requests` at a time fail at once. After `failures` consecutive timeouts, failed connections or
     responses with 502, 503 or 504, an endpoint gets no calls for `open_s` seconds.

@@ -1,4 +1,4 @@
-"""Which addresses the service gateway may connect to (decision 0187).
+"""The policy for the addresses that the service gateway connects to (decision 0187).
 
 The gateway gets IP addresses, never names, so a name that later resolves to a forbidden address gains nothing.
 """
@@ -18,8 +18,7 @@ from iarnet.models.service_registry import Origin
 from iarnet.runtime.ssrf_guard import IpAddress, extract_embedded_ipv4, is_public_address, resolve_host_addresses
 
 Reach = Literal["public", "private", "machine", "application"]
-"""What an endpoint may be besides public or in an allowed network: nothing, in any private network, also on this
-machine, or also in an application's network."""
+"""The widest kind of address that an endpoint may have. `public` includes the allowed networks."""
 
 RESOLVE_INTERVAL_S = 10.0
 RESOLVE_TIMEOUT_S = 5.0
@@ -36,7 +35,7 @@ _ADMINISTRATOR_HINT = "Ask an administrator of the node to register it"
 
 @dataclass(frozen=True)
 class AddressRules:
-    """What a node keeps endpoints away from.
+    """The networks and ports that a node allows or refuses as endpoints.
 
     Attributes:
         allowed_networks: Private networks, in CIDR notation, that every project may use.

@@ -51,7 +51,7 @@ class CatalogItem(NamedTuple):
 
 @dataclass(frozen=True)
 class CatalogSite:
-    """Where the registry runs: the node's name, its local engine, and its configured services."""
+    """The registry's surroundings: the node's name, its local engine, and its configured services."""
 
     node: str = ""
     local_provider_id: str = ""

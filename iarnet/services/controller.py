@@ -93,7 +93,7 @@ class GatewayController:
             await self._gateway.aclose()
 
     async def sync(self, *, wait_for_checks: bool = False) -> None:
-        """Apply what is stored now, and read the health of the endpoints. Raises `IarnetError`."""
+        """Apply the stored services, and read the health of the endpoints. Raises `IarnetError`."""
         async with self._lock:
             if self._is_closed:  # the gRPC server stops later, and must not start an Envoy that nothing manages
                 raise PrerequisiteMissing("The node is stopping.", hint="Retry when it is back.")

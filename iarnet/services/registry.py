@@ -240,7 +240,7 @@ class ServiceRegistry:
     async def _complete(
         self, items: Sequence[CatalogItem], dependencies: Sequence[CatalogItem], projects: ProjectFilter
     ) -> list[ServiceEntry]:
-        """Add what the catalog does not know: health, unmet dependencies, the direct URL and the version."""
+        """Add health, unmet dependencies, the direct URL and the configuration's version to the entries."""
         versions = await self._repository.map_config_versions(projects)
         exposed = await self._repository.map_key_salts()
         # Only a dependency's own endpoints count, so a cycle needs no special care.

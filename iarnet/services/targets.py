@@ -1,4 +1,4 @@
-"""What the service gateway is told about a service, and what it reports and returns."""
+"""The inputs and outputs of the service gateway: targets, health reports, requests and responses."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
@@ -14,7 +14,7 @@ DEFAULT_TIMEOUT_S = 300.0
 
 @dataclass(frozen=True)
 class Target:
-    """Where and how a service is called.
+    """The servers of a service, and the settings of calls to them.
 
     Attributes:
         origins: Its servers, each with the addresses that it may have.
