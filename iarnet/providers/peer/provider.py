@@ -18,6 +18,7 @@ from iarnet.models.provider import ProviderEvent, ProviderHealth, ProviderInfo, 
 from iarnet.models.reconciliation import ManagedObject
 from iarnet.models.resources import Capacity, Resources
 from iarnet.models.traffic import AppNetwork
+from iarnet.models.volume_helper import HELPER_COMPONENT, is_volume_helper
 from iarnet.models.workload import build_task_instance_name, is_task_app
 from iarnet.network.base import CALL_TIMEOUT_S, PeerCalls
 from iarnet.observability.tracing import trace_methods
@@ -297,7 +298,8 @@ class PeerProvider:
             # `iarnet run` exits with this code, and a shell would read 256 as success.
             if instance.state == "exited" and instance.exit_code not in range(256):
                 instance = instance.model_copy(update={"exit_code": 255})
-        if instance.name != expected:
+        is_helper = instance.component == HELPER_COMPONENT and is_volume_helper(instance.name)
+        if instance.name != expected and not is_helper:
             raise invalid_reply_error(self.info.id, f"{instance.name} is not an instance of {instance.app}")
         if len(instance.model_dump_json()) > _MAX_INSTANCE_BYTES:
             raise invalid_reply_error(self.info.id, f"the description of {instance.name} is too large")
