@@ -43,7 +43,7 @@ def survive_crash(node: NodeProcess, point: str, *command: str) -> None:
     """Start a workflow, have the node killed at a fault point, and wait for the workflow's success."""
     (node.directory / point).touch()
     run = node.ok(*command, "--detach", "--json").json
-    until(node.is_dead, f"the node is killed at {point}", WITHIN_S)
+    until(lambda: node.is_dead, f"the node is killed at {point}", WITHIN_S)
     node.up()
     until(lambda: node.api("GET", run["follow"]).json()["status"] != "running", "the workflow ends", WITHIN_S)
     progress = node.api("GET", run["follow"]).json()

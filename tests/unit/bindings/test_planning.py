@@ -11,6 +11,7 @@ from iarnet.analysis_service.local import BuiltInAnalyzer
 from iarnet.bindings.rotation import list_dependents
 from iarnet.bindings.validation import build_binding
 from iarnet.errors import IarnetError, InsufficientCapacity, InvalidComponent, ProviderRefused
+from iarnet.firewall.client_providers import ClientProviders
 from iarnet.managed.catalog import ResourceCatalog
 from iarnet.managed.creation import build_deploy_request, build_resource, create_resource
 from iarnet.models.activity_io import BeginChangeInput, FinishChangeInput, PrepareChangeInput
@@ -156,6 +157,26 @@ async def test_a_resource_is_served_wherever_its_clients_run(node: Node) -> None
     await node.repeat(settings={"web.placement.provider": "three"})
     await node.repeat("main", "heal")
     assert await node.list_serving() == ["one", "three"]
+
+
+async def test_changes_are_requested_to_add_and_remove_a_client_provider(node: Node) -> None:
+    requests: list[str] = []
+
+    async def start_change(request: ChangeRequest) -> bool:
+        requests.append(request.app)
+        if is_free := len(requests) > 1:  # the first request finds the lock taken
+            await node.repeat(request.app, request.cause)
+        return is_free
+
+    clients, two = ClientProviders(node.store, start_change), node.harness.providers["two"].info
+    await node.create("redis")
+    await node.deploy(WEB, settings={"web.placement.provider": "two"})
+    await node.bind()
+    await clients.await_services("main", two)
+    assert (await clients.review("main", two), await node.list_serving()) == (True, ["one", "two"])
+    await node.store.resource_bindings.delete("shop", "main")
+    assert [await clients.review("main", two) for _ in range(2)] == [False, True]
+    assert (requests, await node.list_serving()) == (["main"] * 3, ["one"])
 
 
 async def test_a_resource_does_not_move_out_of_the_reach_of_its_clients(node: Node) -> None:
