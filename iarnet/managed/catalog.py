@@ -46,7 +46,7 @@ class ResourceCatalog:
         return {**load_builtin_types(), **_CAPACITY_TYPES, EXTERNAL_TYPE: _EXTERNAL, **self.templates, **plugins}
 
     def get_kind(self, type_name: str) -> ManagedKind:
-        """Return what stands behind the resources of a known type."""
+        """Return the kind of the resources of a known type."""
         if type_name == EXTERNAL_TYPE:
             return "external"
         if type_name in _CAPACITY_TYPES:

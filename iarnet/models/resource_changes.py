@@ -51,7 +51,7 @@ class ResourceDeployment(Value):
 
 
 class ResourceDeletion(Value):
-    """What remains to be done once a resource is marked for deletion."""
+    """The steps that remain once a resource is marked for deletion."""
 
     has_app: bool
     needs_plugin: bool

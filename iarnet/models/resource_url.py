@@ -10,7 +10,7 @@ MAX_URL_LENGTH = 2048
 
 
 class Scheme(NamedTuple):
-    """What a URL scheme stands for. `type` is shown as the resource's type, and selects its health check."""
+    """The meaning of a URL scheme. `type` is shown as the resource's type, and selects its health check."""
 
     type: str
     port: int

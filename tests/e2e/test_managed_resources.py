@@ -61,23 +61,23 @@ def list_backups(node: NodeProcess, name: str) -> list[tuple[str, str]]:
 
 def test_data_survives_changes_until_its_deletion_is_requested(node: NodeProcess) -> None:
     def read() -> str:
-        return node.ok("exec", "diary", "server", "sh", "-c", "echo $MOOD; cat $FILE").out
+        return node.ok("exec", "journal", "server", "sh", "-c", "echo $MOOD; cat $FILE").out
 
-    assert "diary: notebook, ready" in node.ok("resources", "create", "notebook", "diary").out
-    node.ok("exec", "diary", "server", "sh", "-c", "echo dear > $FILE")
-    node.ok("resources", "update", "diary", "--set", "mood=glad")
-    assert node.cli("resources", "update", "diary", "--set", "mood=broken").code == 1
-    assert (get(node, "diary")["config"]["mood"], read().split()) == ("glad", ["glad", "dear"])
-    assert "iarnet resources" in node.cli("delete", "diary", "--yes").err
+    assert "journal: notebook, ready" in node.ok("resources", "create", "notebook", "journal").out
+    node.ok("exec", "journal", "server", "sh", "-c", "echo dear > $FILE")
+    node.ok("resources", "update", "journal", "--set", "mood=glad")
+    assert node.cli("resources", "update", "journal", "--set", "mood=broken").code == 1
+    assert (get(node, "journal")["config"]["mood"], read().split()) == ("glad", ["glad", "dear"])
+    assert "iarnet resources" in node.cli("delete", "journal", "--yes").err
 
-    node.ok("resources", "rm", "diary", "--yes")
-    assert node.containers("diary") == {}
-    assert "--reuse-data" in node.cli("resources", "create", "notebook", "diary").err
-    node.ok("resources", "create", "notebook", "diary", "--reuse-data")
+    node.ok("resources", "rm", "journal", "--yes")
+    assert node.containers("journal") == {}
+    assert "--reuse-data" in node.cli("resources", "create", "notebook", "journal").err
+    node.ok("resources", "create", "notebook", "journal", "--reuse-data")
     assert read().split() == ["calm", "dear"]
-    node.ok("resources", "rm", "diary", "--yes", "--delete-data")
-    assert get(node, "diary")["code"] == "NotFound"
-    assert node.api("GET", "/api/v1/volumes?app=diary").json()["volumes"] == []
+    node.ok("resources", "rm", "journal", "--yes", "--delete-data")
+    assert get(node, "journal")["code"] == "NotFound"
+    assert node.api("GET", "/api/v1/volumes?app=journal").json()["volumes"] == []
 
 
 def test_postgresql_keeps_its_rows_in_a_new_major_version(node: NodeProcess) -> None:
@@ -94,22 +94,25 @@ def test_postgresql_keeps_its_rows_in_a_new_major_version(node: NodeProcess) -> 
 
 
 def test_failed_upgrade_returns_to_the_earlier_version(node: NodeProcess) -> None:
-    node.ok("resources", "create", "notebook", "ledger")
-    node.ok("exec", "ledger", "server", "sh", "-c", "echo paid > $FILE")
-    failed = node.cli("resources", "update", "ledger", "--set", "version=3")
+    node.ok("resources", "create", "notebook", "cashbook")
+    node.ok("exec", "cashbook", "server", "sh", "-c", "echo paid > $FILE")
+    failed = node.cli("resources", "update", "cashbook", "--set", "version=3")
     assert "rejected the dump" in failed.err
-    assert (get(node, "ledger")["config"]["version"], get(node, "ledger")["status"]) == ("1", "ready")
-    assert node.ok("exec", "ledger", "server", "sh", "-c", "echo $FILE; cat $FILE").out.split() == ["/data/1", "paid"]
+    assert (get(node, "cashbook")["config"]["version"], get(node, "cashbook")["status"]) == ("1", "ready")
+    assert node.ok("exec", "cashbook", "server", "sh", "-c", "echo $FILE; cat $FILE").out.split() == [
+        "/data/1",
+        "paid",
+    ]
 
     # Without a backup, nothing is deployed.
-    containers = node.containers("ledger")
+    containers = node.containers("cashbook")
     shutil.rmtree(node.data / "backups")
     (node.data / "backups").touch()
     try:
-        assert "was not changed" in node.cli("resources", "update", "ledger", "--set", "version=2").err
+        assert "was not changed" in node.cli("resources", "update", "cashbook", "--set", "version=2").err
     finally:
         (node.data / "backups").unlink()
-    assert node.containers("ledger") == containers
+    assert node.containers("cashbook") == containers
 
 
 def test_plugin_deploys_checks_and_deletes(node: NodeProcess, tmp_path: Path) -> None:
