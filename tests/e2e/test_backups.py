@@ -9,9 +9,12 @@ from typing import Any
 import docker
 import pytest
 
+from iarnet.models.volume_helper import HELPER_IMAGE
 from tests.backups import damage_largest_pack, require_restic
 from tests.e2e.harness import NodeProcess, run_node, until
+from tests.e2e.kubernetes_node import list_objects, run_cluster_node
 from tests.e2e.repository import repository
+from tests.kubernetes_cluster import KubernetesCluster
 from tests.s3_server import ACCESS_KEY, SECRET_KEY, run_s3_server
 
 pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
@@ -68,7 +71,7 @@ def list_leftovers(node: NodeProcess, app: str) -> list[str]:
 
 
 def test_postgres_is_restored_in_place_under_a_new_name_and_after_its_deletion(running: NodeProcess) -> None:
-    running.ok("resources", "create", "postgres", "ledger")
+    running.ok("resources", "create", "postgres", "ledger", "--set", "version=15")
     query(running, "ledger", "CREATE TABLE rows AS SELECT generate_series(1, 50000) AS n")
     backup = back_up(running, "ledger")
     query(running, "ledger", "DELETE FROM rows WHERE n > 7; CREATE TABLE later ()")
@@ -184,3 +187,17 @@ def test_schedule_backs_up_to_s3_and_applies_its_retention(
         )
         assert (f"backup={first}" in listed.stdout, f"backup={second}" in listed.stdout) == (False, True)
     assert "BackupTargetUnavailable" in running.cli("backups", "create", "memo").err
+
+
+def test_postgres_is_restored_on_kubernetes(kube: KubernetesCluster, tmp_path: Path) -> None:
+    require_restic()
+    for image in ("postgres:15", HELPER_IMAGE):
+        kube.push_image(image)
+    with run_cluster_node(tmp_path / "node", kube) as node:
+        node.ok("resources", "create", "postgres", "register", "--set", "version=15")
+        query(node, "register", "CREATE TABLE rows AS SELECT generate_series(1, 1000) AS n")
+        backup = back_up(node, "register")
+        query(node, "register", "DROP TABLE rows")
+        node.ok("backups", "restore", backup, "--yes")
+        assert query(node, "register", "SELECT count(*) FROM rows") == "1000"
+        until(lambda: len(list_objects(kube, node, "register", "pvc")) == 1, "the scratch volume is gone", 120)
