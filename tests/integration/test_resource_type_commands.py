@@ -5,7 +5,6 @@ import subprocess
 import uuid
 from collections.abc import Iterator
 from dataclasses import dataclass
-from pathlib import Path
 
 import pytest
 
@@ -20,11 +19,10 @@ from iarnet.resource_types.catalog import load_builtin_types
 from iarnet.resource_types.templates import DECLARATION_FILE, render_binding_env, render_declaration
 from tests.contract.docker_engine import engine_url, sweeping_client
 from tests.e2e.harness import until
+from tests.resource_client.image import CLIENT_IMAGE, build_client_image
 
 pytestmark = [pytest.mark.docker, pytest.mark.slow]
 
-CLIENT_DIRECTORY = Path(__file__).parent.parent / "resource_client"
-CLIENT_IMAGE = "iarnet-tests/resource-client"
 FIRST_PASSWORD, SECOND_PASSWORD = "FirstPassword1", "SecondPassword2"
 
 
@@ -97,7 +95,7 @@ class Server:
 
 @pytest.fixture(scope="module", autouse=True)
 def client_image() -> None:
-    run_docker("build", "--force-rm", "--tag", CLIENT_IMAGE, str(CLIENT_DIRECTORY))
+    build_client_image()
 
 
 @pytest.fixture
