@@ -40,7 +40,6 @@ _WRITER = (
 )
 _MANIFEST = {
     "components": {
-        # The data is in the volume that the image declares.
         "db": {
             "kind": "database",
             "image": POSTGRES,
