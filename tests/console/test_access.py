@@ -227,7 +227,7 @@ def test_viewer_is_offered_no_change(
     offered = {path: list_controls(page) for path in visit_all_pages(page, workload_paths)}
     assert {"/ui/tasks/templates", f"/ui/apps/{APP}/firewall", "/ui/projects/quotas"} < offered.keys()
     assert ("/ui/network" in offered) == (project is None)
-    # The names of an allocation, a resource and a node open their details.
+    # The names of an allocation, a provider and a node open their details.
     rows = ["held", node.name, *(each["name"] for each in node.api("GET", "/api/resources").json()["resources"])]
     harmless = re.compile("|".join([HARMLESS, *map(re.escape, rows)]))
     changes = {path: [each for each in names if not harmless.match(each)] for path, names in offered.items()}

@@ -89,10 +89,10 @@ def test_keyboard_and_palette(page: Page) -> None:
     page.keyboard.press("Escape")
     expect(page.get_by_role("main")).to_be_focused()
     page.keyboard.press("Control+k")
-    page.get_by_role("combobox").fill("add a resource")
-    expect(page.get_by_role("option", selected=True)).to_have_text("Add a resource")
+    page.get_by_role("combobox").fill("add a provider")
+    expect(page.get_by_role("option", selected=True)).to_have_text("Add a provider")
     page.keyboard.press("Enter")
-    expect(page.get_by_role("dialog", name="Add a resource")).to_be_visible()
+    expect(page.get_by_role("dialog", name="Add a provider")).to_be_visible()
 
 
 @pytest.mark.slow

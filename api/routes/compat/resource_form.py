@@ -1,4 +1,4 @@
-"""The documented `/api/resources` routes, which the console's Resources page uses."""
+"""The documented `/api/resources` routes, which the console's Providers page uses."""
 
 from fastapi import APIRouter, Response
 

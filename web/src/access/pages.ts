@@ -24,7 +24,7 @@ const PAGE_ACTIONS: readonly (readonly [pattern: string, action: Action])[] = [
   ["/scheduling/pools", "provider.read"],
   ["/scheduling/groups", "group.read"],
   ["/scheduling/*", "task.read"],
-  ["/resources", "provider.read"],
+  ["/providers", "provider.read"],
   ["/network", "network.read"],
   ["/status", "app.read"],
   ["/host", "node.read"],

@@ -24,7 +24,7 @@ export const NAVIGATION = [
   { name: "tasks", to: "/tasks", icon: ListChecks },
   { name: "gpus", to: "/gpus", icon: Gpu },
   { name: "scheduling", to: "/scheduling", icon: Split },
-  { name: "resources", to: "/resources", icon: Server },
+  { name: "providers", to: "/providers", icon: Server },
   { name: "network", to: "/network", icon: Network },
   { name: "status", to: "/status", icon: Activity },
   { name: "host", to: "/host", icon: Cpu },

@@ -76,7 +76,7 @@ function AllocationDetails({ allocation }: { allocation: Allocation }) {
     { label: t("purpose"), value: allocation.task_type },
     { label: t("capacity"), value: <AllocationCapacity allocation={allocation} /> },
     { label: t("node"), value: allocation.node_name },
-    { label: t("resource"), value: allocation.provider_id },
+    { label: t("provider"), value: allocation.provider_id },
     { label: t("devices"), value: formatGrants(allocation.allocated_resources.devices) },
     { label: t("priority"), value: String(allocation.priority) },
     ...useConstraintItems(allocation.placement),

@@ -125,7 +125,7 @@ function ClaimDetails({ claim }: { claim: Claim }) {
   ];
   const placement = [
     { label: t("claims.node"), value: status.node_name },
-    { label: t("claims.resource"), value: status.provider_id },
+    { label: t("claims.provider"), value: status.provider_id },
     { label: t("devices.title"), value: formatGrants(status.devices) },
     {
       label: t("claims.container"),

@@ -17,7 +17,7 @@ import {
   StatusBadge,
 } from "@/components";
 import { formatBytes, formatDateTime, formatPercent } from "@/lib/format";
-import { WorkloadList } from "../resources/WorkloadList";
+import { WorkloadList } from "../providers/WorkloadList";
 import { useT } from "./locales";
 import { formatLatency, isLive, type NetworkNode } from "./nodes";
 import { RemovePeerDialog, RevokePeerDialog } from "./PeerDialogs";
@@ -71,11 +71,11 @@ export function NodePanel({ node, membership, hasAddedAddresses, onClose }: Node
       <PanelSection title={t("node.details")}>
         <NodeFacts node={node} membership={membership} />
       </PanelSection>
-      <PanelSection title={t("node.resources")}>
-        <NodeResources node={node} />
+      <PanelSection title={t("node.providers")}>
+        <NodeProviders node={node} />
       </PanelSection>
       <PanelSection title={t("node.workloads")}>
-        <WorkloadList providerIds={node.resources.map(({ id }) => id)} />
+        <WorkloadList providerIds={node.providers.map(({ id }) => id)} />
         {node.guests.length > 0 && <p className="text-[13px]">{t("node.guests", { names: node.guests.join(", ") })}</p>}
       </PanelSection>
       {dialog === "remove" && <RemovePeerDialog node={node} onClose={() => setDialog(undefined)} />}
@@ -126,18 +126,18 @@ function NodeFacts({ node, membership }: Pick<NodePanelProps, "node" | "membersh
   return <DescriptionList className="text-[13px]" items={items.filter((item) => item.value)} />;
 }
 
-function NodeResources({ node }: { node: NetworkNode }) {
+function NodeProviders({ node }: { node: NetworkNode }) {
   const t = useT();
   // What a peer advertises is shown only if this node cannot use any of it.
-  const advertised = node.resources.length ? [] : (node.peer?.info.providers ?? []);
-  if (!node.resources.length && !advertised.length) {
-    return <p className="text-[13px] text-muted">{t("node.noResources")}</p>;
+  const advertised = node.providers.length ? [] : (node.peer?.info.providers ?? []);
+  if (!node.providers.length && !advertised.length) {
+    return <p className="text-[13px] text-muted">{t("node.noProviders")}</p>;
   }
   return (
     <ul className="divide-y rounded-lg border *:flex *:items-center *:justify-between *:gap-2 *:px-3 *:py-2">
-      {node.resources.map(({ id, name, status }) => (
+      {node.providers.map(({ id, name, status }) => (
         <li key={id}>
-          <Link to={`/resources?resource=${id}`} className="link truncate font-medium">
+          <Link to={`/providers?provider=${id}`} className="link truncate font-medium">
             {name}
           </Link>
           <StatusBadge status={status} />

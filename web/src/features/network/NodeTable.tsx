@@ -1,6 +1,6 @@
 import { Badge, InlineCode, RelativeTime, StatusBadge, Table, Td, Th } from "@/components";
 import { formatBytes, formatCores } from "@/lib/format";
-import { formatAmount, sumAmount } from "../resources/summary";
+import { formatAmount, sumAmount } from "../providers/summary";
 import { useT } from "./locales";
 import { formatLatency, type NetworkNode } from "./nodes";
 
@@ -67,11 +67,11 @@ export function NodeTable(props: { nodes: readonly NetworkNode[]; onSelect: (nod
   );
 }
 
-function describeCapacity({ peer, resources }: NetworkNode): string {
+function describeCapacity({ peer, providers }: NetworkNode): string {
   if (peer) {
     const { cpu_millis, memory_bytes } = peer.info.resources;
     return cpu_millis ? `${formatCores(cpu_millis / 1000)} · ${formatBytes(memory_bytes)}` : "—";
   }
-  const [cpu, memory] = [sumAmount(resources, "cpu").total, sumAmount(resources, "memory").total];
+  const [cpu, memory] = [sumAmount(providers, "cpu").total, sumAmount(providers, "memory").total];
   return cpu ? `${formatAmount("cpu", cpu)} · ${formatAmount("memory", memory)}` : "—";
 }

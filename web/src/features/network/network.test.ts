@@ -22,7 +22,7 @@ test("cards never overlap", () => {
 });
 
 test("an application appears on the node that owns its provider", () => {
-  const resources = [
+  const providers = [
     { id: "local-docker", node: "here", node_id: "" },
     { id: "far", node: "here", node_id: "b" },
   ] as Schemas["ComputeResource"][];
@@ -31,7 +31,7 @@ test("an application appears on the node that owns its provider", () => {
     { provider_id: "local-docker", app: "blog", component: "web", instances: 1, running: 1 },
     { provider_id: "local-docker", app: "idle", component: "web", instances: 1, running: 0 },
   ];
-  const nodes = buildNodes({ membership, peers: [createPeer("b")], resources, workloads });
+  const nodes = buildNodes({ membership, peers: [createPeer("b")], providers, workloads });
   expect(nodes.map((node) => node.apps)).toEqual([["blog"], ["shop"]]);
 });
 

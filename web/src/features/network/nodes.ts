@@ -12,7 +12,7 @@ export interface NetworkNode {
   peer?: Schemas["Peer"];
   /** The last round-trip time from this node in seconds, or null. */
   latency: number | null;
-  resources: Schemas["ComputeResource"][];
+  providers: Schemas["ComputeResource"][];
   /** This node's applications that have running instances there. */
   apps: string[];
   /** The applications that other members run there, as `node/app`. Known only for this node. */
@@ -24,7 +24,7 @@ export interface NetworkSources {
   membership: Pick<Schemas["MembershipStatus"], "node_id" | "name" | "address" | "role">;
   peers: readonly Schemas["Peer"][];
   links?: readonly Schemas["TopologyLink"][];
-  resources?: readonly Schemas["ComputeResource"][];
+  providers?: readonly Schemas["ComputeResource"][];
   workloads?: readonly Schemas["Workload"][];
   leases?: readonly Schemas["PeerLeaseStatus"][];
 }
@@ -36,13 +36,13 @@ export function isLive({ status }: Pick<NetworkNode, "status">): boolean {
 
 /** Return this node, followed by its peers. */
 export function buildNodes(sources: NetworkSources): NetworkNode[] {
-  const { membership, peers, links = [], resources = [], workloads = [], leases = [] } = sources;
+  const { membership, peers, links = [], providers = [], workloads = [], leases = [] } = sources;
   const { node_id: id, name, address, role } = membership;
   const measured = new Map(links.map((link) => [link.target, link.rtt_s]));
-  const describeWork = (owns: (resource: Schemas["ComputeResource"]) => boolean) => {
-    const owned = resources.filter(owns);
+  const describeWork = (owns: (provider: Schemas["ComputeResource"]) => boolean) => {
+    const owned = providers.filter(owns);
     const running = workloads.filter((each) => each.running && owned.some(({ id }) => id === each.provider_id));
-    return { resources: owned, apps: [...new Set(running.map((each) => each.app))].sort() };
+    return { providers: owned, apps: [...new Set(running.map((each) => each.app))].sort() };
   };
   const thisNode: NetworkNode = {
     ...{ id, name, address, role, status: "alive", latency: null },

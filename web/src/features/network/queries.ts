@@ -1,7 +1,7 @@
 import { keepPreviousData, useQuery } from "@tanstack/react-query";
 import { api, unwrap } from "@/api/client";
 import { queryClient } from "@/api/queries";
-import { resourcesQuery, workloadsQuery } from "../resources/queries";
+import { providersQuery, workloadsQuery } from "../providers/queries";
 import { buildNodes, isLive, type NetworkNode } from "./nodes";
 
 /** Load and latencies change without a notice. */
@@ -35,9 +35,9 @@ export function useNetwork() {
     enabled: !!query.data && query.data.membership.role !== "none",
     refetchInterval: MEASURE_INTERVAL_MS,
   });
-  const { data: resources } = useQuery(resourcesQuery);
+  const { data: providers } = useQuery(providersQuery);
   const workloads = useQuery(workloadsQuery).data?.workloads;
-  const nodes: NetworkNode[] = query.data ? buildNodes({ ...query.data, links, resources, workloads, leases }) : [];
+  const nodes: NetworkNode[] = query.data ? buildNodes({ ...query.data, links, providers, workloads, leases }) : [];
   return { query, nodes };
 }
 

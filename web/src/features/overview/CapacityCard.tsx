@@ -20,7 +20,7 @@ export function CapacityCard() {
   const t = useT();
   const query = useQuery(providersQuery);
   const link = (
-    <Link to="/resources" className="link text-[13px]">
+    <Link to="/providers" className="link text-[13px]">
       {t("capacity.link")}
     </Link>
   );

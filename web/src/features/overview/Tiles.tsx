@@ -44,7 +44,7 @@ export function Tiles() {
         hint={t("tiles.changesHint")}
       />
       <Tile
-        to="/resources"
+        to="/providers"
         label={t("tiles.providers")}
         icon={Server}
         isError={providers.isError}

@@ -17,7 +17,7 @@ const chartQuery = queryOptions({
 /** Show the usage history of one provider, by default this node's own. */
 export function UsageCard() {
   const t = useT();
-  const [chosen, setChosen] = useQueryParam("resource");
+  const [chosen, setChosen] = useQueryParam("provider");
   const Chart = useQuery(chartQuery).data;
   const providers = (useQuery(providersQuery).data ?? [])
     .filter((each) => !each.is_advertised)
@@ -30,7 +30,7 @@ export function UsageCard() {
       <span className="text-[13px] text-muted">{provider.name}</span>
     ) : (
       <Select
-        aria-label={t("usage.resource")}
+        aria-label={t("usage.provider")}
         value={provider.id}
         onChange={(event) => setChosen(event.target.value)}
         className="max-w-56"

@@ -69,7 +69,7 @@ export function listIssues(
           name: info.name,
           status,
           reason: health.problem,
-          to: `/resources?resource=${info.id}`,
+          to: `/providers?provider=${info.id}`,
         }),
       ),
     ...apps

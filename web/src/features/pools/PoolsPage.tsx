@@ -106,7 +106,7 @@ function PoolCard({ pool, onEdit, onDelete }: { pool: Pool; onEdit: () => void; 
           <Table stacked label={t("membersOf", { name })} className="sm:min-w-2xl sm:table-fixed">
             <thead>
               <tr>
-                <Th>{t("resource")}</Th>
+                <Th>{t("provider")}</Th>
                 <Th>{t("node")}</Th>
                 <Th className="w-32">{t("status")}</Th>
                 <Th className="w-2/5">{t("freeCapacity")}</Th>

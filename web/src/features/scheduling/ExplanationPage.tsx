@@ -48,7 +48,7 @@ export default function ExplanationPage() {
             {placements.map((record) => (
               <Card key={record.attempt}>
                 <CardHeader
-                  title={t("explanation.placed", { resource: record.provider_ids.join(", ") })}
+                  title={t("explanation.placed", { provider: record.provider_ids.join(", ") })}
                   description={
                     <>
                       {t("decision.attempt", { number: record.attempt })} · <RelativeTime time={record.decided_at} />

@@ -5,9 +5,9 @@ import { Alert, Checkbox, Field, Select } from "@/components";
 import { allocationsQuery } from "@/features/allocations/queries";
 import { groupsQuery } from "@/features/groups/queries";
 import { poolsQuery } from "@/features/pools/queries";
-import { FieldGroup } from "@/features/resources/FormFields";
+import { FieldGroup } from "@/features/providers/FormFields";
 import { schedulerQuery } from "@/features/scheduling/queries";
-import { type FormState, ResourceChoice, TextField } from "./FormFields";
+import { type FormState, ProviderChoice, TextField } from "./FormFields";
 import { isApplicable } from "./form";
 import { useT } from "./locales";
 
@@ -98,7 +98,7 @@ export function ConstraintFields({ state, hasAffinity }: { state: FormState; has
           <ChoiceField state={state} name="policy" empty={t("nodeDefault")} options={listNames(policies)} />
           <TextField state={state} name="maxPrice" placeholder={t("unlimited")} hint={t("hints.maxPrice")} />
         </div>
-        <ResourceChoice state={state} />
+        <ProviderChoice state={state} />
         <div className="grid gap-4 sm:grid-cols-2">
           <TextField state={state} name="regions" hint={t("hints.regions")} />
           <TextField state={state} name="labels" rows={2} hint={t("hints.labels")} />

@@ -19,7 +19,7 @@ import {
   Skeleton,
   Textarea,
 } from "@/components";
-import { FieldGroup } from "@/features/resources/FormFields";
+import { FieldGroup } from "@/features/providers/FormFields";
 import type { CliArgument } from "@/lib/cli";
 import { formatNumber } from "@/lib/format";
 import {
@@ -251,8 +251,8 @@ export function ContainerFields({ state }: { state: FormState }) {
   );
 }
 
-/** Show a checkbox for each resource that runs the task's type, and for any other that is selected. */
-export function ResourceChoice({ state: { form, change } }: { state: FormState }) {
+/** Show a checkbox for each provider that runs the task's type, and for any other that is selected. */
+export function ProviderChoice({ state: { form, change } }: { state: FormState }) {
   const t = useT();
   const query = useQuery(providersQuery);
   const toggle = (id: string, checked: boolean) =>

@@ -65,7 +65,7 @@ function TaskHeader({ task, onAction }: { task: Task; onAction: (pending: Pendin
   const facts = [
     { label: "ID", value: <CopyableId id={task.id} /> },
     { label: t("exitCode"), value: task.exit_code !== null && String(task.exit_code) },
-    { label: t("resource"), value: attempt?.provider_id },
+    { label: t("provider"), value: attempt?.provider_id },
     { label: t("runTime"), value: attempt?.started_at && <RunTime attempt={attempt} /> },
     { label: t("submitted"), value: <RelativeTime time={task.created_at} /> },
     { label: t("actor"), value: task.actor },

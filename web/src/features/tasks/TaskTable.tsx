@@ -14,7 +14,7 @@ interface TaskTableProps {
   onAction?: (pending: PendingAction) => void;
 }
 
-/** List tasks with their state, resource and run time. */
+/** List tasks with their state, provider and run time. */
 export function TaskTable({ label, tasks, selection, onAction }: TaskTableProps) {
   const can = useCan();
   const t = useT();
@@ -36,7 +36,7 @@ export function TaskTable({ label, tasks, selection, onAction }: TaskTableProps)
           )}
           <Th>{t("task")}</Th>
           <Th className="max-md:hidden">{t("state")}</Th>
-          <Th className="w-40 max-xl:hidden">{t("resource")}</Th>
+          <Th className="w-40 max-xl:hidden">{t("provider")}</Th>
           <Th className="w-24 max-md:hidden">{t("runTime")}</Th>
           <Th className="w-36 max-md:hidden">{t("submitted")}</Th>
           {onAction && (

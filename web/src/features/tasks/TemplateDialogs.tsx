@@ -2,7 +2,7 @@ import { useMutation, useQuery } from "@tanstack/react-query";
 import { useState } from "react";
 import { api, unwrap } from "@/api/client";
 import { Alert, Button, CopyCliCommand, Dialog, Field, InlineCode, Input, Problem, toast } from "@/components";
-import { focusFirstError } from "@/features/resources/FormFields";
+import { focusFirstError } from "@/features/providers/FormFields";
 import { formatPairs, isValidName, listPlaceholders, type SpecInput } from "./form";
 import { useT } from "./locales";
 import { selectTemplate, type Template, templatesQuery } from "./queries";

@@ -1,7 +1,7 @@
 /** The input of the form for a new task, and its conversion from and to a task's specification. */
 
 import type { Schemas } from "@/api/client";
-import { parseLabels } from "@/features/resources/form";
+import { parseLabels } from "@/features/providers/form";
 import { splitCommand } from "@/features/terminal/command";
 import { formatCommand, type TaskSpec } from "./tasks";
 

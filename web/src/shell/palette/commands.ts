@@ -55,7 +55,7 @@ const SHORTCUTS = [
   { name: "import", to: "/import", action: "app.create" },
   { name: "newTask", to: "/tasks/new", action: "task.run" },
   { name: "newClaim", to: "/gpus/claims/new", action: "task.run" },
-  { name: "addResource", to: "/resources?dialog=add", action: "provider.manage" },
+  { name: "addProvider", to: "/providers?dialog=add", action: "provider.manage" },
   { name: "addPeer", to: "/network?dialog=add", action: "peer.manage" },
   { name: "createToken", to: "/network?dialog=token", action: "network.invite" },
   { name: "newAllocation", to: "/scheduling/allocations?dialog=create", action: "task.run" },

@@ -5,7 +5,7 @@ export const en = {
   irreversible: "A rollback would not undo:",
   operation: "Operation",
   component: "Component",
-  provider: "Resource",
+  provider: "Provider",
   target: "Target",
   reason: "Reason",
   score: "Score {{score}}",

@@ -1,6 +1,6 @@
 export const en = {
   title: "Allocations",
-  description: "An allocation holds capacity on one resource until it expires. Tasks and claims can run in it.",
+  description: "An allocation holds capacity on one provider until it expires. Tasks and claims can run in it.",
   empty: "No allocations yet",
   noneActive: "No active allocations",
   showEnded: "Include ended",
@@ -9,7 +9,7 @@ export const en = {
   allocation: "Allocation",
   status: "Status",
   node: "Node",
-  resource: "Resource",
+  provider: "Provider",
   capacity: "Capacity",
   devices: "Devices",
   priority: "Priority",

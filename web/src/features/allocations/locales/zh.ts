@@ -12,7 +12,7 @@ export const zh: Translation<typeof en> = {
   allocation: "资源分配",
   status: "状态",
   node: "节点",
-  resource: "算力资源",
+  provider: "算力资源",
   capacity: "容量",
   devices: "设备",
   priority: "优先级",

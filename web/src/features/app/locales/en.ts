@@ -5,7 +5,7 @@ export const en = {
   actions: "Actions",
   defaultBranch: "default branch",
   component: "Component",
-  provider: "Resource",
+  provider: "Provider",
   state: "State",
   name: "Name",
   save: "Save",

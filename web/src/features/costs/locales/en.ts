@@ -1,6 +1,6 @@
 export const en = {
   title: "Costs",
-  description: "Reserved resource-hours, at the prices of the resources that provided them.",
+  description: "Reserved resource-hours, at the prices of the providers that provided them.",
   sections: "Sections of the costs",
   cost: "Cost",
   amounts: {
@@ -40,7 +40,7 @@ export const en = {
     application: "Application",
     task: "Application and task",
     project: "Project",
-    provider: "Resource",
+    provider: "Provider",
     peer: "Peer",
     lease: "Peer lease",
   },

@@ -10,7 +10,7 @@ export const en = {
   duration: "Duration",
   actor: "Started by",
   component: "Component",
-  provider: "Resource",
+  provider: "Provider",
   reason: "Reason",
   notes: "Notes on the plan",
   leftovers: "Not rolled back",
@@ -112,7 +112,7 @@ export const en = {
     rejected: "Rejected",
     score: "Score",
     unfinished: "Not finished",
-    noChoice: "No other resource was considered.",
+    noChoice: "No other provider was considered.",
   },
   scorers: {
     fit: "memory fit",

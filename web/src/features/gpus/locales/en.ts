@@ -44,7 +44,7 @@ export const en = {
     claim: "Claim",
     phase: "Phase",
     node: "Node",
-    resource: "Resource",
+    provider: "Provider",
     capacity: "Capacity",
     created: "Created",
     expires: "Expires",

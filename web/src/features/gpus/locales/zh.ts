@@ -45,7 +45,7 @@ export const zh: Translation<typeof en> = {
     claim: "声明",
     phase: "阶段",
     node: "节点",
-    resource: "算力资源",
+    provider: "算力资源",
     capacity: "资源需求",
     created: "创建时间",
     expires: "过期时间",

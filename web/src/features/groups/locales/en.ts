@@ -1,5 +1,5 @@
 export const en = {
-  description: "The nodes of a group share their resources and one queue, which an elected leader orders.",
+  description: "The nodes of a group share their providers and one queue, which an elected leader orders.",
   empty: "No groups or invitations",
   needsNetwork: "Create or join a network to form groups",
   openNetwork: "Open the network",
@@ -39,7 +39,7 @@ export const en = {
   join: {
     label: "Join",
     title: "Join {{name}}?",
-    effect: "The members’ work for the group can then run on the resources that this node shares.",
+    effect: "The members’ work for the group can then run on the providers that this node shares.",
     done: "Joined {{name}}",
   },
   decline: {

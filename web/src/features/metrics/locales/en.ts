@@ -29,7 +29,7 @@ export const en = {
   instances: "Instances",
   instance: "Instance",
   state: "State",
-  provider: "Resource",
+  provider: "Provider",
   uptime: "Uptime",
   restarts: "Restarts",
 };

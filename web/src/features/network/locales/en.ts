@@ -88,8 +88,8 @@ export const en = {
     details: "Details",
     workloads: "What runs here",
     guests: "For other members: {{names}}",
-    resources: "Resources",
-    noResources: "This node offers no resources.",
+    providers: "Providers",
+    noProviders: "This node offers no providers.",
     unverified:
       "This peer is not a member of this node’s network. Its description is unverified, and nothing runs on it. To make it a member, join it with a token.",
   },

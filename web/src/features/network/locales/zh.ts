@@ -87,8 +87,8 @@ export const zh: Translation<typeof en> = {
     details: "详情",
     workloads: "运行中的应用和任务",
     guests: "为其他成员运行：{{names}}",
-    resources: "算力资源",
-    noResources: "此节点没有提供算力资源。",
+    providers: "算力资源",
+    noProviders: "此节点没有提供算力资源。",
     unverified: "此节点不是本网络的成员，其信息未经验证，也不会在其上运行应用。使用加入令牌可使其成为成员。",
   },
   peer: {

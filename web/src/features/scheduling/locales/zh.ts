@@ -52,7 +52,7 @@ export const zh: Translation<typeof en> = {
   },
   explanation: {
     title: "{{name}} 的调度详情",
-    placed: "已调度到 {{resource}}",
+    placed: "已调度到 {{provider}}",
     none: "没有相关的调度记录",
     waits: "等待原因",
     position: "队列共 {{total}} 项，排在第 {{position}} 位",

@@ -9,7 +9,7 @@ export const zh: Translation<typeof en> = {
   recent: "最近任务",
   task: "任务",
   state: "状态",
-  resource: "算力资源",
+  provider: "算力资源",
   runTime: "运行时长",
   submitted: "提交时间",
   actor: "提交者",

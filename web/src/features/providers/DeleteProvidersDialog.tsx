@@ -3,13 +3,13 @@ import { useState } from "react";
 import { api } from "@/api/client";
 import { Alert, Button, CopyCliCommand, Dialog, Problem, toast } from "@/components";
 import { useT } from "./locales";
-import { type Resource, reloadResources, selectProvider } from "./queries";
+import { type Provider, reloadProviders, selectProvider } from "./queries";
 
-/** Confirm and delete resources. Those that fail stay listed with their errors, and can be tried again. */
-export function DeleteResourcesDialog({ resources, onClose }: { resources: Resource[]; onClose: () => void }) {
+/** Confirm and delete providers. Those that fail stay listed with their errors, and can be tried again. */
+export function DeleteProvidersDialog({ providers, onClose }: { providers: Provider[]; onClose: () => void }) {
   const t = useT();
-  const [remaining, setRemaining] = useState(resources.filter((each) => each.is_registered));
-  const kept = resources.filter((each) => !each.is_registered);
+  const [remaining, setRemaining] = useState(providers.filter((each) => each.is_registered));
+  const kept = providers.filter((each) => !each.is_registered);
   const removal = useMutation({
     async mutationFn() {
       const errors = new Map<string, unknown>();
@@ -19,7 +19,7 @@ export function DeleteResourcesDialog({ resources, onClose }: { resources: Resou
       return errors;
     },
     async onSuccess(errors) {
-      await reloadResources();
+      await reloadProviders();
       const count = remaining.length - errors.size;
       if (count) toast.success(t("removal.done", { count }));
       if (errors.size) setRemaining(remaining.filter(({ id }) => errors.has(id)));

@@ -12,15 +12,15 @@ import {
   type FormErrors,
   listOptions,
   needsUrl,
-  type ResourceForm,
+  type ProviderForm,
   resolveId,
   validateForm,
 } from "./form";
 import { useT } from "./locales";
-import { reloadResources } from "./queries";
+import { reloadProviders } from "./queries";
 
 /** Ask for a Docker engine, a Kubernetes cluster or a machine, test the connection, and register it. */
-export function AddResourceDialog({ onClose }: { onClose: () => void }) {
+export function AddProviderDialog({ onClose }: { onClose: () => void }) {
   const t = useT();
   const [form, setForm] = useState(EMPTY_FORM);
   const [isSubmitted, setSubmitted] = useState(false);
@@ -30,7 +30,7 @@ export function AddResourceDialog({ onClose }: { onClose: () => void }) {
   const add = useMutation({
     mutationFn: () => unwrap(api.POST("/api/resources", { body: buildRequest(form) })),
     async onSuccess({ name }) {
-      await reloadResources();
+      await reloadProviders();
       toast.success(t("form.added", { name }));
       onClose();
     },
@@ -41,7 +41,7 @@ export function AddResourceDialog({ onClose }: { onClose: () => void }) {
   const isCluster = form.type === "kubernetes";
   const error = add.error ?? test.error;
 
-  function change(changes: Partial<ResourceForm>) {
+  function change(changes: Partial<ProviderForm>) {
     setForm({ ...form, ...changes });
     test.reset();
   }
@@ -83,7 +83,7 @@ export function AddResourceDialog({ onClose }: { onClose: () => void }) {
           <Input className="font-mono" value={resolveId(form)} onChange={(e) => change({ id: e.target.value })} />
         </Field>
         <Field label={t("form.type")} className={isCluster ? undefined : "sm:col-span-2"}>
-          <Select value={form.type} onChange={(event) => change({ type: event.target.value as ResourceForm["type"] })}>
+          <Select value={form.type} onChange={(event) => change({ type: event.target.value as ProviderForm["type"] })}>
             <option value="docker">{t("types.docker")}</option>
             <option value="kubernetes">{t("types.kubernetes")}</option>
             <option value="vm">{t("types.vm")}</option>
@@ -93,7 +93,7 @@ export function AddResourceDialog({ onClose }: { onClose: () => void }) {
           <Field label={t("form.authentication")}>
             <Select
               value={form.authentication}
-              onChange={(event) => change({ authentication: event.target.value as ResourceForm["authentication"] })}
+              onChange={(event) => change({ authentication: event.target.value as ProviderForm["authentication"] })}
             >
               <option value="token">{t("options.token")}</option>
               <option value="kubeconfig">{t("options.kubeconfig")}</option>

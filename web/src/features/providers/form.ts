@@ -28,7 +28,7 @@ export type FormErrors = Partial<
   >
 >;
 
-/** What describes a resource. `labels` has one `key=value` per line. */
+/** What describes a provider. `labels` has one `key=value` per line. */
 export interface Details {
   name: string;
   description: string;
@@ -37,7 +37,7 @@ export interface Details {
 }
 
 /** The add dialog's input. `id` is null until the user overrides the derived one. */
-export interface ResourceForm extends Details {
+export interface ProviderForm extends Details {
   type: "docker" | "kubernetes" | "vm";
   authentication: "token" | "kubeconfig";
   id: string | null;
@@ -45,7 +45,7 @@ export interface ResourceForm extends Details {
   options: Options;
 }
 
-export const EMPTY_FORM: ResourceForm = {
+export const EMPTY_FORM: ProviderForm = {
   type: "docker",
   authentication: "token",
   name: "",
@@ -63,12 +63,12 @@ export function isOptionKey(key: string): key is OptionKey {
 }
 
 /** Return whether the form needs a URL. A kubeconfig names its own server. */
-export function needsUrl(form: ResourceForm): boolean {
+export function needsUrl(form: ProviderForm): boolean {
   return form.type !== "kubernetes" || form.authentication === "token";
 }
 
 /** Return the options that apply to the chosen way of connecting. */
-export function listOptions(form: ResourceForm): { required: OptionKey[]; optional: OptionKey[] } {
+export function listOptions(form: ProviderForm): { required: OptionKey[]; optional: OptionKey[] } {
   if (form.type === "kubernetes") {
     return { required: [form.authentication], optional: needsUrl(form) ? ["ca_cert", "namespace"] : ["namespace"] };
   }
@@ -78,7 +78,7 @@ export function listOptions(form: ResourceForm): { required: OptionKey[]; option
 }
 
 /** Return the ID that the user entered, or else one from the name, or else from the URL's host. */
-export function resolveId(form: ResourceForm): string {
+export function resolveId(form: ProviderForm): string {
   const host = /^\w+:\/\/(?:[^@/]*@)?([^:/]*)/.exec(form.url.trim())?.[1] ?? "";
   return form.id ?? (slugify(form.name) || slugify(host));
 }
@@ -103,7 +103,7 @@ export function validateDetails(details: Details): FormErrors {
 }
 
 /** Return the problems of the add dialog's input, by field. */
-export function validateForm(form: ResourceForm): FormErrors {
+export function validateForm(form: ProviderForm): FormErrors {
   const errors = validateDetails(form);
   const [pattern, problem] = URL_RULES[form.type];
   if (!/^[a-z0-9][a-z0-9-]{0,62}$/.test(resolveId(form))) errors.id = "id";
@@ -114,8 +114,8 @@ export function validateForm(form: ResourceForm): FormErrors {
   return errors;
 }
 
-/** Return the body that tests or adds the resource. Input for another way of connecting is left out. */
-export function buildRequest(form: ResourceForm) {
+/** Return the body that tests or adds the provider. Input for another way of connecting is left out. */
+export function buildRequest(form: ProviderForm) {
   const { required, optional } = listOptions(form);
   return {
     ...normalizeDetails(form),
@@ -126,13 +126,13 @@ export function buildRequest(form: ResourceForm) {
   };
 }
 
-/** Return the body that edits a resource. */
+/** Return the body that edits a provider. */
 export function buildChanges(details: Details, options: Options) {
   return { ...normalizeDetails(details), credentials: pickOptions(options, Object.keys(options).filter(isOptionKey)) };
 }
 
 /** Return the arguments of `iarnet providers add`. Credentials appear as file names, never as values. */
-export function buildAddCommand(form: ResourceForm): CliArgument[] {
+export function buildAddCommand(form: ProviderForm): CliArgument[] {
   const { id, url, name, type, description, location, labels, config } = buildRequest(form);
   const keys = new Set([...listOptions(form).required, ...Object.keys(config).filter(isOptionKey)]);
   const options = [...keys].flatMap((key) => {
@@ -151,20 +151,20 @@ export function buildAddCommand(form: ResourceForm): CliArgument[] {
   ];
 }
 
-/** Return the arguments of `iarnet providers edit` that turn `resource` into the input. */
+/** Return the arguments of `iarnet providers edit` that turn `provider` into the input. */
 export function buildEditCommand(
-  resource: Pick<Schemas["ComputeResource"], "id" | "description" | "location" | "tags">,
+  provider: Pick<Schemas["ComputeResource"], "id" | "description" | "location" | "tags">,
   details: Details,
   options: Options,
 ): CliArgument[] {
   const { name, description, location, labels, credentials } = buildChanges(details, options);
   const tags = Object.entries(labels).map(([key, value]) => `${key}=${value}`);
-  const removed = resource.tags.map((tag) => tag.replace(/=.*/, "")).filter((key) => !Object.hasOwn(labels, key));
+  const removed = provider.tags.map((tag) => tag.replace(/=.*/, "")).filter((key) => !Object.hasOwn(labels, key));
   return [
-    ...["providers", "edit", resource.id, "--title", name],
-    ...(description === resource.description ? [] : ["--description", description]),
-    ...(location === resource.location ? [] : ["--location", location]),
-    ...tags.filter((tag) => !resource.tags.includes(tag)).flatMap((tag) => ["--label", tag]),
+    ...["providers", "edit", provider.id, "--title", name],
+    ...(description === provider.description ? [] : ["--description", description]),
+    ...(location === provider.location ? [] : ["--location", location]),
+    ...tags.filter((tag) => !provider.tags.includes(tag)).flatMap((tag) => ["--label", tag]),
     ...removed.flatMap((key) => ["--remove-label", key]),
     ...Object.keys(credentials)
       .filter(isOptionKey)

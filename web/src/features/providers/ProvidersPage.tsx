@@ -5,25 +5,25 @@ import { Can } from "@/access";
 import { Button, Card, EmptyState, Page, PageHeader, QueryState, Skeleton, StatGrid, StatTile } from "@/components";
 import { formatNumber } from "@/lib/format";
 import { useQueryParam } from "@/lib/hooks";
-import { AddResourceDialog } from "./AddResourceDialog";
-import { DeleteResourcesDialog } from "./DeleteResourcesDialog";
-import { EditResourceDialog } from "./EditResourceDialog";
+import { AddProviderDialog } from "./AddProviderDialog";
+import { DeleteProvidersDialog } from "./DeleteProvidersDialog";
+import { EditProviderDialog } from "./EditProviderDialog";
 import { useT } from "./locales";
-import { type Resource, resourcesQuery } from "./queries";
-import { ResourceList } from "./ResourceList";
-import { ResourcePanel } from "./ResourcePanel";
+import { type Provider, providersQuery } from "./queries";
+import { ProviderList } from "./ProviderList";
+import { ProviderPanel } from "./ProviderPanel";
 import { formatAmount, sumAmount } from "./summary";
 
-/** Show all providers. `?resource=ID` opens one's details, and `?dialog=add` the dialog that adds one. */
-export default function ResourcesPage() {
+/** Show all providers. `?provider=ID` opens one's details, and `?dialog=add` the dialog that adds one. */
+export default function ProvidersPage() {
   const t = useT();
-  const query = useQuery(resourcesQuery);
-  const [openId, setOpenId] = useQueryParam("resource");
+  const query = useQuery(providersQuery);
+  const [openId, setOpenId] = useQueryParam("provider");
   const [dialog, setDialog] = useQueryParam("dialog");
-  const [edited, setEdited] = useState<Resource>();
-  const [deleted, setDeleted] = useState<Resource[]>();
+  const [edited, setEdited] = useState<Provider>();
+  const [deleted, setDeleted] = useState<Provider[]>();
   const opened = query.data?.find(({ id }) => id === openId);
-  const actions = { onEdit: setEdited, onDelete: (resource: Resource) => setDeleted([resource]) };
+  const actions = { onEdit: setEdited, onDelete: (provider: Provider) => setDeleted([provider]) };
   const addButton = (variant: "primary" | "secondary") => (
     <Can action="provider.manage">
       <Button variant={variant} onClick={() => setDialog("add")}>
@@ -35,14 +35,14 @@ export default function ResourcesPage() {
   return (
     <Page>
       <PageHeader title={t("title")} description={t("subtitle")} actions={addButton("primary")} />
-      {query.data && <ResourceTiles resources={query.data} />}
+      {query.data && <ProviderTiles providers={query.data} />}
       {query.isPending && <Skeleton className="h-28" />}
       <Card>
         <QueryState query={query}>
-          {(resources) =>
-            resources.length > 0 ? (
-              <ResourceList
-                resources={resources}
+          {(providers) =>
+            providers.length > 0 ? (
+              <ProviderList
+                providers={providers}
                 onOpen={({ id }) => setOpenId(id)}
                 onDeleteAll={setDeleted}
                 {...actions}
@@ -58,36 +58,36 @@ export default function ResourcesPage() {
           }
         </QueryState>
       </Card>
-      {opened && <ResourcePanel key={opened.id} resource={opened} onClose={() => setOpenId("")} {...actions} />}
+      {opened && <ProviderPanel key={opened.id} provider={opened} onClose={() => setOpenId("")} {...actions} />}
       {dialog === "add" && (
         <Can action="provider.manage">
-          <AddResourceDialog onClose={() => setDialog("")} />
+          <AddProviderDialog onClose={() => setDialog("")} />
         </Can>
       )}
-      {edited && <EditResourceDialog resource={edited} onClose={() => setEdited(undefined)} />}
-      {deleted && <DeleteResourcesDialog resources={deleted} onClose={() => setDeleted(undefined)} />}
+      {edited && <EditProviderDialog provider={edited} onClose={() => setEdited(undefined)} />}
+      {deleted && <DeleteProvidersDialog providers={deleted} onClose={() => setDeleted(undefined)} />}
     </Page>
   );
 }
 
-function ResourceTiles({ resources }: { resources: readonly Resource[] }) {
+function ProviderTiles({ providers }: { providers: readonly Provider[] }) {
   const t = useT();
-  const offline = resources.filter((each) => each.status !== "connected").length;
-  const cpu = sumAmount(resources, "cpu");
-  const storage = sumAmount(resources, "storage");
+  const offline = providers.filter((each) => each.status !== "connected").length;
+  const cpu = sumAmount(providers, "cpu");
+  const storage = sumAmount(providers, "storage");
   return (
     <StatGrid>
       <StatTile
         icon={Server}
         label={t("tiles.total")}
-        value={resources.length}
-        hint={t("tiles.memory", { amount: formatAmount("memory", sumAmount(resources, "memory").total) })}
+        value={providers.length}
+        hint={t("tiles.memory", { amount: formatAmount("memory", sumAmount(providers, "memory").total) })}
       />
       <StatTile
         icon={Wifi}
         tone={offline ? "warning" : "success"}
         label={t("tiles.online")}
-        value={resources.length - offline}
+        value={providers.length - offline}
         hint={offline ? t("tiles.offline", { count: offline }) : t("tiles.allOnline")}
       />
       <StatTile

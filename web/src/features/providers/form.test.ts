@@ -6,12 +6,12 @@ import {
   buildRequest,
   EMPTY_FORM,
   parseLabels,
-  type ResourceForm,
+  type ProviderForm,
   resolveId,
   validateForm,
 } from "./form";
 
-const ENGINE: ResourceForm = { ...EMPTY_FORM, name: "Rack 2", url: "ssh://me@rack-2.lan" };
+const ENGINE: ProviderForm = { ...EMPTY_FORM, name: "Rack 2", url: "ssh://me@rack-2.lan" };
 
 test("the ID comes from the name, or from the host if the name has no Latin letters", () => {
   expect(resolveId(ENGINE)).toBe("rack-2");
@@ -29,7 +29,7 @@ test("each way of connecting requires its own fields", () => {
 });
 
 test("a VM is reached only over SSH", () => {
-  const machine: ResourceForm = { ...ENGINE, type: "vm", options: { ssh_key: "k" } };
+  const machine: ProviderForm = { ...ENGINE, type: "vm", options: { ssh_key: "k" } };
   expect(validateForm(machine)).toEqual({});
   expect(buildRequest(machine)).toMatchObject({ type: "vm", url: ENGINE.url, config: { ssh_key: "k" } });
   expect(validateForm({ ...machine, url: "tcp://box:2376" })).toEqual({ url: "machineUrl" });
@@ -48,8 +48,8 @@ test("commands name files instead of credentials", () => {
   expect(formatCliCommand(buildAddCommand({ ...ENGINE, options: { ssh_key: "secret" } }))).toBe(
     "iarnet providers add rack-2 ssh://me@rack-2.lan --type docker --title 'Rack 2' --config-value ssh_key=@id_ed25519",
   );
-  const resource = { id: "box", description: "", location: "", tags: ["a=1", "b=2"] };
-  expect(formatCliCommand(buildEditCommand(resource, { ...ENGINE, labels: "b=2\nc=3" }, { token: "secret" }))).toBe(
+  const provider = { id: "box", description: "", location: "", tags: ["a=1", "b=2"] };
+  expect(formatCliCommand(buildEditCommand(provider, { ...ENGINE, labels: "b=2\nc=3" }, { token: "secret" }))).toBe(
     "iarnet providers edit box --title 'Rack 2' --label c=3 --remove-label a --credential token=@token.txt",
   );
 });

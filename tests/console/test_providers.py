@@ -1,4 +1,4 @@
-"""The Resources page, with a real engine behind mutual TLS."""
+"""The Providers page, with a real engine behind mutual TLS."""
 
 from collections.abc import Callable
 from pathlib import Path
@@ -31,20 +31,20 @@ def choose_action(page: Page, name: str, action: str) -> None:
 
 @pytest.mark.slow
 def test_own_engine_says_where_to_change_it(page: Page) -> None:
-    page.goto("/ui/resources")
+    page.goto("/ui/providers")
     choose_action(page, "Docker on this machine", "How to edit")
     expect(page.get_by_text("“docker” and “resource_limits” in config.yaml")).to_be_in_viewport()
 
 
 def test_unreachable_engine_is_refused_with_its_reason(page: Page, browser_errors: BrowserErrors) -> None:
     browser_errors.allow_status(503, "/api/resources")
-    page.goto("/ui/resources")
+    page.goto("/ui/providers")
     expect(find_row(page, "local-docker")).to_contain_text("Connected")
     assert_accessible(page)
 
-    page.get_by_role("button", name="Add resource").click()
+    page.get_by_role("button", name="Add provider").click()
     dialog = page.get_by_role("dialog")
-    dialog.get_by_role("button", name="Add resource").click()
+    dialog.get_by_role("button", name="Add provider").click()
     expect(dialog.get_by_label("Name")).to_be_focused()
     expect(dialog.get_by_text("Enter a URL such as")).to_be_visible()
 
@@ -56,7 +56,7 @@ def test_unreachable_engine_is_refused_with_its_reason(page: Page, browser_error
     expect(dialog.get_by_role("alert")).to_contain_text("unreachable: No such file or directory.")
     assert_accessible(page)
 
-    dialog.get_by_role("button", name="Add resource").click()
+    dialog.get_by_role("button", name="Add provider").click()
     expect(dialog.get_by_role("alert")).to_contain_text("ProviderUnavailable · missing-engine")
     page.keyboard.press("Escape")
     expect(find_row(page, "missing-engine")).to_have_count(0)
@@ -69,7 +69,7 @@ def test_engine_is_tested_added_edited_and_deleted(
     authority = CertificateAuthority()
     certificate, key = authority.issue("node")
     with run_relay(docker_url, mutual_tls(authority, tmp_path)) as relay:
-        page.goto("/ui/resources?dialog=add")
+        page.goto("/ui/providers?dialog=add")
         dialog = page.get_by_role("dialog")
         dialog.get_by_label("Name").fill("Rack 2")
         dialog.get_by_label("URL").fill(f"tcp://127.0.0.1:{relay.port}")
@@ -81,7 +81,7 @@ def test_engine_is_tested_added_edited_and_deleted(
             dialog.get_by_label(label).fill(text)
         dialog.get_by_role("button", name="Test connection").click()
         expect(find_check(page, "Capacity")).to_contain_text("Passed")
-        dialog.get_by_role("button", name="Add resource").click()
+        dialog.get_by_role("button", name="Add provider").click()
         expect(find_row(page, "rack-2")).to_contain_text("Connected")
 
         choose_action(page, "Rack 2", "Edit")
@@ -104,7 +104,7 @@ def test_engine_is_tested_added_edited_and_deleted(
 
         page.get_by_label("Select all").check()
         page.get_by_role("button", name="Refresh").click()
-        expect(page.get_by_text("Refreshed 2 resources")).to_be_visible()
+        expect(page.get_by_text("Refreshed 2 providers")).to_be_visible()
         page.get_by_role("button", name="Delete").click()
         expect(dialog).to_contain_text("Not deleted")
         dialog.get_by_role("button", name="Delete").click()
@@ -122,7 +122,7 @@ def test_details_show_what_runs_there(
     docker_url: str,
     tmp_path_factory: pytest.TempPathFactory,
 ) -> None:
-    page = open_page("/ui/resources?resource=local-docker", node=own_node)
+    page = open_page("/ui/providers?provider=local-docker", node=own_node)
     panel = page.get_by_role("dialog")
     expect(panel).to_contain_text("None of this node")
     source = application(tmp_path_factory.mktemp("source") / "mailer", worker("sender"))
@@ -145,10 +145,10 @@ def test_details_show_what_runs_there(
     assert_accessible(page)
 
     for name, query, selector in (
-        ("resources", "", "tbody tr"),
-        ("resources-details", "?resource=local-docker", "canvas"),
-        ("resources-add", "?dialog=add", "form"),
+        ("providers", "", "tbody tr"),
+        ("providers-details", "?provider=local-docker", "canvas"),
+        ("providers-add", "?dialog=add", "form"),
     ):
         take_screenshots(
-            name, f"/ui/resources{query}", lambda p, _, found=selector: p.locator(found).first.wait_for(), own_node
+            name, f"/ui/providers{query}", lambda p, _, found=selector: p.locator(found).first.wait_for(), own_node
         )

@@ -5,28 +5,28 @@ import { Button, CopyCliCommand, Dialog, Field, Input, Problem, toast } from "@/
 import { DetailFields, FieldGroup, focusFirstError, OptionField, revealElement } from "./FormFields";
 import { buildChanges, buildEditCommand, type Details, isOptionKey, type Options, validateDetails } from "./form";
 import { useT } from "./locales";
-import { type Resource, reloadResources, selectProvider } from "./queries";
+import { type Provider, reloadProviders, selectProvider } from "./queries";
 
-/** Edit a registered resource. Its credentials can be replaced, but are never shown. */
-export function EditResourceDialog({ resource, onClose }: { resource: Resource; onClose: () => void }) {
+/** Edit a registered provider. Its credentials can be replaced, but are never shown. */
+export function EditProviderDialog({ provider, onClose }: { provider: Provider; onClose: () => void }) {
   const t = useT();
-  const { name, description, location, tags } = resource;
+  const { name, description, location, tags } = provider;
   const [details, setDetails] = useState<Details>({ name, description, location, labels: tags.join("\n") });
   const [options, setOptions] = useState<Options>({});
   const [isSubmitted, setSubmitted] = useState(false);
   const save = useMutation({
     mutationFn() {
-      const request = { ...selectProvider(resource.id), body: buildChanges(details, options) };
+      const request = { ...selectProvider(provider.id), body: buildChanges(details, options) };
       return unwrap(api.PATCH("/api/v1/providers/{provider_id}", request));
     },
     async onSuccess(saved) {
-      await reloadResources();
+      await reloadProviders();
       toast.success(t("form.saved", { name: saved.name }));
       onClose();
     },
   });
   const errors = isSubmitted ? validateDetails(details) : {};
-  const credentials = resource.credentials.filter(isOptionKey);
+  const credentials = provider.credentials.filter(isOptionKey);
 
   function submit() {
     setSubmitted(true);
@@ -36,7 +36,7 @@ export function EditResourceDialog({ resource, onClose }: { resource: Resource; 
 
   const footer = (
     <>
-      <CopyCliCommand args={buildEditCommand(resource, details, options)} className="mr-auto -ml-2" />
+      <CopyCliCommand args={buildEditCommand(provider, details, options)} className="mr-auto -ml-2" />
       <Button onClick={onClose}>{t("cancel")}</Button>
       <Button type="submit" variant="primary" loading={save.isPending}>
         {t("save")}
@@ -48,7 +48,7 @@ export function EditResourceDialog({ resource, onClose }: { resource: Resource; 
       open
       onOpenChange={onClose}
       title={t("form.editTitle", { name })}
-      description={resource.url}
+      description={provider.url}
       footer={footer}
       onSubmit={submit}
     >

@@ -17,25 +17,25 @@ import {
 } from "@/components";
 import { AmountMeter } from "./AmountMeter";
 import { useT } from "./locales";
-import { isConfigured, type Resource, useRefresh } from "./queries";
+import { isConfigured, type Provider, useRefresh } from "./queries";
 
-/** What the user can do with one resource. */
-export interface ResourceActions {
-  onOpen: (resource: Resource) => void;
-  onEdit: (resource: Resource) => void;
-  onDelete: (resource: Resource) => void;
+/** What the user can do with one provider. */
+export interface ProviderActions {
+  onOpen: (provider: Provider) => void;
+  onEdit: (provider: Provider) => void;
+  onDelete: (provider: Provider) => void;
 }
 
-interface ResourceTableProps extends ResourceActions {
-  resources: readonly Resource[];
+interface ProviderTableProps extends ProviderActions {
+  providers: readonly Provider[];
   selected: readonly string[];
   onSelect: (ids: string[]) => void;
 }
 
-/** List resources with their status and usage. A resource that is not connected shows the reason. */
-export function ResourceTable({ resources, selected, onSelect, ...actions }: ResourceTableProps) {
+/** List providers with their status and usage. A provider that is not connected shows the reason. */
+export function ProviderTable({ providers, selected, onSelect, ...actions }: ProviderTableProps) {
   const t = useT();
-  const isComplete = selected.length === resources.length;
+  const isComplete = selected.length === providers.length;
   return (
     <Table label={t("table.label")}>
       <thead>
@@ -46,7 +46,7 @@ export function ResourceTable({ resources, selected, onSelect, ...actions }: Res
                 aria-label={t("table.selectAll")}
                 checked={isComplete}
                 indeterminate={selected.length > 0 && !isComplete}
-                onCheckedChange={(checked) => onSelect(checked ? resources.map((each) => each.id) : [])}
+                onCheckedChange={(checked) => onSelect(checked ? providers.map((each) => each.id) : [])}
               />
             </Th>
           </Can>
@@ -61,13 +61,13 @@ export function ResourceTable({ resources, selected, onSelect, ...actions }: Res
         </tr>
       </thead>
       <tbody>
-        {resources.map((resource) => (
-          <ResourceRow
-            key={resource.id}
-            resource={resource}
-            checked={selected.includes(resource.id)}
+        {providers.map((provider) => (
+          <ProviderRow
+            key={provider.id}
+            provider={provider}
+            checked={selected.includes(provider.id)}
             onCheck={(checked) =>
-              onSelect(checked ? [...selected, resource.id] : selected.filter((id) => id !== resource.id))
+              onSelect(checked ? [...selected, provider.id] : selected.filter((id) => id !== provider.id))
             }
             {...actions}
           />
@@ -77,18 +77,18 @@ export function ResourceTable({ resources, selected, onSelect, ...actions }: Res
   );
 }
 
-interface ResourceRowProps extends ResourceActions {
-  resource: Resource;
+interface ProviderRowProps extends ProviderActions {
+  provider: Provider;
   checked: boolean;
   onCheck: (checked: boolean) => void;
 }
 
-function ResourceRow({ resource, checked, onCheck, onOpen, onEdit, onDelete }: ResourceRowProps) {
+function ProviderRow({ provider, checked, onCheck, onOpen, onEdit, onDelete }: ProviderRowProps) {
   const t = useT();
   const refresh = useRefresh();
-  const { id, name } = resource;
-  const type = <Badge>{t(`types.${resource.type}`)}</Badge>;
-  const status = <StatusBadge status={resource.status} />;
+  const { id, name } = provider;
+  const type = <Badge>{t(`types.${provider.type}`)}</Badge>;
+  const status = <StatusBadge status={provider.status} />;
   const menuButton = (
     <Button variant="ghost" size="sm" className="w-7 px-0" aria-label={t("table.actionsFor", { name })}>
       {refresh.isPending ? <Spinner /> : <Ellipsis />}
@@ -102,29 +102,29 @@ function ResourceRow({ resource, checked, onCheck, onOpen, onEdit, onDelete }: R
         </Td>
       </Can>
       <Td className="min-w-48 py-2.5 wrap-anywhere">
-        <button type="button" className="text-left font-medium hover:underline" onClick={() => onOpen(resource)}>
+        <button type="button" className="text-left font-medium hover:underline" onClick={() => onOpen(provider)}>
           {name}
         </button>
-        <p className="text-xs text-muted">{[id, resource.url, resource.location].filter(Boolean).join(" · ")}</p>
+        <p className="text-xs text-muted">{[id, provider.url, provider.location].filter(Boolean).join(" · ")}</p>
         <div className="mt-2 flex flex-col gap-2 md:hidden">
           <div className="flex gap-2">
             {status}
             {type}
           </div>
-          {resource.status === "connected" && (
+          {provider.status === "connected" && (
             <>
-              <AmountMeter resource={resource} kind="cpu" />
-              <AmountMeter resource={resource} kind="memory" />
+              <AmountMeter provider={provider} kind="cpu" />
+              <AmountMeter provider={provider} kind="memory" />
             </>
           )}
         </div>
-        {resource.problem && (
+        {provider.problem && (
           <p className="mt-1.5 max-w-xl text-xs">
             <span className="block text-danger">
-              <InlineCode text={resource.problem} />
+              <InlineCode text={provider.problem} />
             </span>
             <span className="text-muted">
-              <InlineCode text={resource.hint} />
+              <InlineCode text={provider.hint} />
             </span>
           </p>
         )}
@@ -132,15 +132,15 @@ function ResourceRow({ resource, checked, onCheck, onOpen, onEdit, onDelete }: R
       <Td className="max-md:hidden">{type}</Td>
       <Td className="max-md:hidden">{status}</Td>
       <Td className="max-md:hidden">
-        <AmountMeter resource={resource} kind="cpu" />
+        <AmountMeter provider={provider} kind="cpu" />
       </Td>
       <Td className="max-md:hidden">
-        <AmountMeter resource={resource} kind="memory" />
+        <AmountMeter provider={provider} kind="memory" />
       </Td>
       <Td className="pl-0 text-right">
         <Can action="provider.manage">
           <DropdownMenu trigger={menuButton}>
-            <MenuItem onSelect={() => onOpen(resource)}>
+            <MenuItem onSelect={() => onOpen(provider)}>
               <PanelRight />
               {t("details")}
             </MenuItem>
@@ -149,20 +149,20 @@ function ResourceRow({ resource, checked, onCheck, onOpen, onEdit, onDelete }: R
               {t("refresh")}
             </MenuItem>
             <CopyCliMenuItem args={["providers", "refresh", id]} />
-            {isConfigured(resource) && (
-              <MenuItem onSelect={() => onOpen(resource)}>
+            {isConfigured(provider) && (
+              <MenuItem onSelect={() => onOpen(provider)}>
                 <Pencil />
                 {t("howToEdit")}
               </MenuItem>
             )}
-            {resource.is_registered && (
+            {provider.is_registered && (
               <>
                 <MenuSeparator />
-                <MenuItem onSelect={() => onEdit(resource)}>
+                <MenuItem onSelect={() => onEdit(provider)}>
                   <Pencil />
                   {t("edit")}
                 </MenuItem>
-                <MenuItem destructive onSelect={() => onDelete(resource)}>
+                <MenuItem destructive onSelect={() => onDelete(provider)}>
                   <Trash2 />
                   {t("delete")}
                 </MenuItem>

@@ -2,4 +2,4 @@ import { defineMessages } from "@/i18n";
 import { en } from "./en";
 import { zh } from "./zh";
 
-export const useT = defineMessages("resources", en, zh);
+export const useT = defineMessages("providers", en, zh);

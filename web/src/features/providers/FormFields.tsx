@@ -34,7 +34,7 @@ interface DetailFieldsProps {
   onChange: (changes: Partial<Details>) => void;
 }
 
-/** Show the inputs for a resource's description, location and labels. */
+/** Show the inputs for a provider's description, location and labels. */
 export function DetailFields({ details, errors, onChange }: DetailFieldsProps) {
   const t = useT();
   return (

@@ -2,17 +2,17 @@ import { Meter } from "@/components";
 import { cn } from "@/lib/cn";
 import { formatNumber, formatPercent } from "@/lib/format";
 import { useT } from "./locales";
-import type { Resource } from "./queries";
+import type { Provider } from "./queries";
 import { type AmountKind, formatAmount } from "./summary";
 
-/** Show how much of a resource's CPU, memory, storage or GPUs is in use. Without a connection, only the total. */
-export function AmountMeter(props: { resource: Resource; kind: AmountKind; className?: string }) {
-  const { resource, kind, className } = props;
+/** Show how much of a provider's CPU, memory, storage or GPUs is in use. Without a connection, only the total. */
+export function AmountMeter(props: { provider: Provider; kind: AmountKind; className?: string }) {
+  const { provider, kind, className } = props;
   const t = useT();
-  const amount = resource[kind];
+  const amount = provider[kind];
   if (!amount?.total) return <span className="text-xs text-muted">{t("unmeasured")}</span>;
   const total = formatAmount(kind, amount.total);
-  if (resource.status !== "connected") return <span className="text-xs text-muted">{total}</span>;
+  if (provider.status !== "connected") return <span className="text-xs text-muted">{total}</span>;
   const used = kind === "cpu" ? formatNumber(amount.used, 2) : formatAmount(kind, amount.used);
   return (
     <div className={cn("flex flex-col gap-1.5", className)}>

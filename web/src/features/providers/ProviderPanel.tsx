@@ -19,22 +19,22 @@ import { ProviderUsageChart } from "@/components/chart";
 import { formatDuration } from "@/lib/format";
 import { AmountMeter } from "./AmountMeter";
 import { useT } from "./locales";
-import { describeProblem, isConfigured, type Resource, selectProvider, useRefresh } from "./queries";
-import type { ResourceActions } from "./ResourceTable";
+import { describeProblem, isConfigured, type Provider, selectProvider, useRefresh } from "./queries";
+import type { ProviderActions } from "./ProviderTable";
 import { WorkloadList } from "./WorkloadList";
 
-interface ResourcePanelProps extends Omit<ResourceActions, "onOpen"> {
-  resource: Resource;
+interface ProviderPanelProps extends Omit<ProviderActions, "onOpen"> {
+  provider: Provider;
   onClose: () => void;
 }
 
-const CONFIG_SECTIONS: Partial<Record<Resource["type"], string>> = { process: "tasks.process", qemu: "tasks.vm" };
+const CONFIG_SECTIONS: Partial<Record<Provider["type"], string>> = { process: "tasks.process", qemu: "tasks.vm" };
 
-/** Show a resource's capacity, what runs on it, its usage history and its description. */
-export function ResourcePanel({ resource, onClose, onEdit, onDelete }: ResourcePanelProps) {
+/** Show a provider's capacity, what runs on it, its usage history and its description. */
+export function ProviderPanel({ provider, onClose, onEdit, onDelete }: ProviderPanelProps) {
   const can = useCan();
   const t = useT();
-  const { id } = resource;
+  const { id } = provider;
   const refresh = useRefresh();
   const test = useMutation({
     mutationFn: () => unwrap(api.POST("/api/v1/providers/{provider_id}/test", selectProvider(id))),
@@ -50,13 +50,13 @@ export function ResourcePanel({ resource, onClose, onEdit, onDelete }: ResourceP
         {t("refresh")}
       </Button>
       <CopyCliCommand compact className="order-last" args={["providers", "refresh", id]} />
-      {resource.is_registered && (
+      {provider.is_registered && (
         <>
-          <Button size="sm" onClick={() => onEdit(resource)}>
+          <Button size="sm" onClick={() => onEdit(provider)}>
             <Pencil />
             {t("edit")}
           </Button>
-          <Button size="sm" className="text-danger" onClick={() => onDelete(resource)}>
+          <Button size="sm" className="text-danger" onClick={() => onDelete(provider)}>
             <Trash2 />
             {t("delete")}
           </Button>
@@ -66,27 +66,27 @@ export function ResourcePanel({ resource, onClose, onEdit, onDelete }: ResourceP
   );
   return (
     <SidePanel
-      title={resource.name}
-      badge={<StatusBadge status={resource.status} />}
+      title={provider.name}
+      badge={<StatusBadge status={provider.status} />}
       actions={actions}
       onClose={onClose}
     >
       {test.error && <Problem error={test.error} />}
       {test.data && <TestResult id={id} health={test.data} />}
-      {resource.problem && test.data?.reachable !== false && <Problem error={describeProblem(resource)} />}
-      {isConfigured(resource) && (
+      {provider.problem && test.data?.reachable !== false && <Problem error={describeProblem(provider)} />}
+      {isConfigured(provider) && (
         <p className="text-xs text-muted">
-          {t("panel.configured", { section: CONFIG_SECTIONS[resource.type] ?? resource.type })}
+          {t("panel.configured", { section: CONFIG_SECTIONS[provider.type] ?? provider.type })}
         </p>
       )}
       <PanelSection title={t("panel.capacity")}>
         <div className="grid gap-x-6 gap-y-3 sm:grid-cols-2">
           {(["cpu", "memory", "storage", "gpu"] as const)
-            .filter((kind) => resource[kind])
+            .filter((kind) => provider[kind])
             .map((kind) => (
               <div key={kind}>
                 <p className="mb-1 text-xs text-muted">{t(kind)}</p>
-                <AmountMeter resource={resource} kind={kind} />
+                <AmountMeter provider={provider} kind={kind} />
               </div>
             ))}
         </div>
@@ -98,7 +98,7 @@ export function ResourcePanel({ resource, onClose, onEdit, onDelete }: ResourceP
         <ProviderUsageChart providerId={id} />
       </PanelSection>
       <PanelSection title={t("details")}>
-        <ResourceFacts resource={resource} />
+        <ProviderFacts provider={provider} />
       </PanelSection>
     </SidePanel>
   );
@@ -118,11 +118,11 @@ function TestResult({ id, health }: { id: string; health: Schemas["ProviderHealt
   );
 }
 
-function ResourceFacts({ resource }: { resource: Resource }) {
+function ProviderFacts({ provider }: { provider: Provider }) {
   const t = useT();
-  const labels = resource.tags.length > 0 && (
+  const labels = provider.tags.length > 0 && (
     <span className="flex flex-wrap gap-1">
-      {resource.tags.map((tag) => (
+      {provider.tags.map((tag) => (
         <Badge key={tag} className="h-auto min-h-5 shrink whitespace-normal">
           {tag}
         </Badge>
@@ -130,26 +130,26 @@ function ResourceFacts({ resource }: { resource: Resource }) {
     </span>
   );
   const items = [
-    { label: t("form.id"), value: <code className="text-xs">{resource.id}</code> },
-    { label: t("table.type"), value: t(`types.${resource.type}`) },
-    { label: t("form.url"), value: resource.url && <code className="text-xs">{resource.url}</code> },
-    { label: t("form.about"), value: resource.description },
-    { label: t("form.location"), value: resource.location },
+    { label: t("form.id"), value: <code className="text-xs">{provider.id}</code> },
+    { label: t("table.type"), value: t(`types.${provider.type}`) },
+    { label: t("form.url"), value: provider.url && <code className="text-xs">{provider.url}</code> },
+    { label: t("form.about"), value: provider.description },
+    { label: t("form.location"), value: provider.location },
     { label: t("form.labels"), value: labels },
-    { label: t("panel.version"), value: resource.version },
-    { label: t("panel.architecture"), value: resource.architecture },
-    { label: t("panel.node"), value: resource.node },
-    { label: t("panel.created"), value: <RelativeTime time={resource.createdAt} /> },
-    { label: t("panel.updated"), value: <RelativeTime time={resource.lastUpdated} /> },
+    { label: t("panel.version"), value: provider.version },
+    { label: t("panel.architecture"), value: provider.architecture },
+    { label: t("panel.node"), value: provider.node },
+    { label: t("panel.created"), value: <RelativeTime time={provider.createdAt} /> },
+    { label: t("panel.updated"), value: <RelativeTime time={provider.lastUpdated} /> },
   ];
   return (
     <>
       <DescriptionList className="text-[13px]" items={items.filter((item) => item.value)} />
-      {resource.node_id && (
+      {provider.node_id && (
         <p className="text-xs text-muted">
           {t("panel.shared")}{" "}
           <Can action="network.read">
-            <Link className="link underline" to={`/network?node=${encodeURIComponent(resource.node_id)}`}>
+            <Link className="link underline" to={`/network?node=${encodeURIComponent(provider.node_id)}`}>
               {t("panel.showPeer")}
             </Link>
           </Can>

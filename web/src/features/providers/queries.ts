@@ -4,11 +4,11 @@ import { queryClient } from "@/api/queries";
 import { toast } from "@/components";
 import { useT } from "./locales";
 
-export type Resource = Schemas["ComputeResource"];
+export type Provider = Schemas["ComputeResource"];
 
 /** All providers. They are polled because their usage changes without a notice. */
-export const resourcesQuery = queryOptions({
-  queryKey: ["providers", "resources"],
+export const providersQuery = queryOptions({
+  queryKey: ["providers", "details"],
   queryFn: async () => (await unwrap(api.GET("/api/resources"))).resources,
   refetchInterval: 10_000,
 });
@@ -21,7 +21,7 @@ export const workloadsQuery = queryOptions({
 });
 
 /** Load the providers again, and resolve when they are current. */
-export function reloadResources(): Promise<void> {
+export function reloadProviders(): Promise<void> {
   return queryClient.invalidateQueries({ queryKey: ["providers"] });
 }
 
@@ -34,32 +34,32 @@ export function selectProvider(id: string) {
 export function useRefresh() {
   const t = useT();
   return useMutation({
-    mutationFn: (ids: readonly string[]) => Promise.all(ids.map(refreshResource)),
+    mutationFn: (ids: readonly string[]) => Promise.all(ids.map(refreshProvider)),
     async onSuccess(results) {
-      await reloadResources();
+      await reloadProviders();
       const count = results.filter(Boolean).length;
       if (count) toast.success(t("refreshed", { count }));
     },
   });
 }
 
-/** Return why a resource is not connected, in the form that `Problem` shows. */
-export function describeProblem({ id, problem, hint }: Pick<Resource, "id" | "problem" | "hint">) {
+/** Return why a provider is not connected, in the form that `Problem` shows. */
+export function describeProblem({ id, problem, hint }: Pick<Provider, "id" | "problem" | "hint">) {
   return { code: "ProviderUnavailable", message: problem, hint, where: id };
 }
 
-async function refreshResource(id: string): Promise<boolean> {
+async function refreshProvider(id: string): Promise<boolean> {
   try {
-    const resource = await unwrap(api.POST("/api/v1/providers/{provider_id}/refresh", selectProvider(id)));
-    if (resource.status === "connected") return true;
-    toast.error(describeProblem(resource));
+    const provider = await unwrap(api.POST("/api/v1/providers/{provider_id}/refresh", selectProvider(id)));
+    if (provider.status === "connected") return true;
+    toast.error(describeProblem(provider));
   } catch (error) {
     toast.error(error);
   }
   return false;
 }
 
-/** Return whether the node's configuration defines the resource, so that the console cannot edit it. */
-export function isConfigured(resource: Resource): boolean {
-  return !resource.node_id && !resource.is_registered;
+/** Return whether the node's configuration defines the provider, so that the console cannot edit it. */
+export function isConfigured(provider: Provider): boolean {
+  return !provider.node_id && !provider.is_registered;
 }

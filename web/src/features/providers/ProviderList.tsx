@@ -4,24 +4,24 @@ import { Can } from "@/access";
 import { Button, CopyCliCommand, EmptyState, SearchInput, SegmentedControl } from "@/components";
 import { useQueryParam } from "@/lib/hooks";
 import { useT } from "./locales";
-import { type Resource, useRefresh } from "./queries";
-import { type ResourceActions, ResourceTable } from "./ResourceTable";
-import { filterResources } from "./summary";
+import { type Provider, useRefresh } from "./queries";
+import { type ProviderActions, ProviderTable } from "./ProviderTable";
+import { filterProviders } from "./summary";
 
-interface ResourceListProps extends ResourceActions {
-  resources: readonly Resource[];
-  onDeleteAll: (resources: Resource[]) => void;
+interface ProviderListProps extends ProviderActions {
+  providers: readonly Provider[];
+  onDeleteAll: (providers: Provider[]) => void;
 }
 
-/** Show the table of resources with its filters and bulk actions. Only visible rows count as selected. */
-export function ResourceList({ resources, onDeleteAll, ...actions }: ResourceListProps) {
+/** Show the table of providers with its filters and bulk actions. Only visible rows count as selected. */
+export function ProviderList({ providers, onDeleteAll, ...actions }: ProviderListProps) {
   const t = useT();
   const [, setParams] = useSearchParams();
   const [search, setSearch] = useQueryParam("search");
   const [status, setStatus] = useQueryParam("status", "all");
   const [selection, setSelection] = useQueryParam("selected");
   const refresh = useRefresh();
-  const shown = filterResources(resources, search, status);
+  const shown = filterProviders(providers, search, status);
   const selected = shown.filter(({ id }) => selection.split(",").includes(id));
   const ids = selected.map(({ id }) => id);
   return (
@@ -59,7 +59,7 @@ export function ResourceList({ resources, onDeleteAll, ...actions }: ResourceLis
         )}
       </div>
       {shown.length > 0 ? (
-        <ResourceTable resources={shown} selected={ids} onSelect={(next) => setSelection(next.join())} {...actions} />
+        <ProviderTable providers={shown} selected={ids} onSelect={(next) => setSelection(next.join())} {...actions} />
       ) : (
         <EmptyState
           icon={SearchX}
