@@ -99,6 +99,7 @@ class ResourceTypeView(Value):
     Attributes:
         variables: The names of the environment variables that a binding sets.
         has_data: Whether its resources have volumes.
+        is_mounted: Whether a binding mounts its volume, instead of opening a network path.
         can_rotate: Whether its resources have a generated password.
     """
 
@@ -108,6 +109,7 @@ class ResourceTypeView(Value):
     settings: dict[str, Setting]
     variables: tuple[str, ...] = Field(examples=[["DATABASE_URL"]])
     has_data: bool
+    is_mounted: bool
     can_rotate: bool
 
 

@@ -2,9 +2,6 @@
 
 from contextlib import suppress
 
-from iarnet.planning.moves import MoveState
-from iarnet.volumes.moves import load_move_state
-
 from api.context import ApiContext
 from iarnet.errors import Conflict, InsufficientCapacity, NotFound
 from iarnet.models.drain import DrainMove, DrainPlan, DrainRemainder
@@ -13,9 +10,11 @@ from iarnet.models.scheduler import PlacementContext
 from iarnet.models.task import ACTIVE_STATES, TaskKind
 from iarnet.models.workload import is_task_app
 from iarnet.planning.data_location import is_volume_of
+from iarnet.planning.moves import MoveState
 from iarnet.scheduling.context import PlacementContexts
 from iarnet.scheduling.drain_targets import DrainPlanner, list_resident_components
 from iarnet.store.base import Store
+from iarnet.volumes.moves import load_move_state
 
 _TASK_HINTS: dict[TaskKind, str] = {
     "task": "Wait for it to end, or run `iarnet tasks stop {}`.",

@@ -72,6 +72,7 @@ def list_type_views(catalog: ResourceCatalog) -> list[ResourceTypeView]:
             settings=each.settings,
             variables=tuple(each.binding.env),
             has_data=bool(each.volumes),
+            is_mounted=each.binding.mount is not None,
             can_rotate=each.has_password,
         )
         for name, each in sorted(catalog.types.items())

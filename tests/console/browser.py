@@ -5,7 +5,7 @@ import re
 import shutil
 import subprocess
 import sys
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from urllib.parse import urlsplit
@@ -28,6 +28,9 @@ _RUN_AXE = """async () => {
   await Promise.allSettled(finite.map((each) => each.finished));
   return (await axe.run(document, {resultTypes: ["violations"], preload: false})).violations;
 }"""
+
+Inspect = Callable[[Page, str, str], None]
+"""The fixture `inspect`: it takes a page, a name for its screenshots, and a selector to wait for."""
 
 
 def run_setup(command: str) -> None:

@@ -5,11 +5,21 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
-from playwright.sync_api import Browser, BrowserContext, Page
+from playwright.sync_api import Browser, BrowserContext, Page, expect
 
-from tests.console.browser import DESKTOP, LOCALES, PHONE, TIMEOUT_MS, BrowserErrors, launch_chromium, run_setup
+from tests.console.browser import (
+    DESKTOP,
+    LOCALES,
+    PHONE,
+    TIMEOUT_MS,
+    BrowserErrors,
+    Inspect,
+    assert_accessible,
+    launch_chromium,
+    run_setup,
+)
 from tests.contract.docker_engine import engine_url
-from tests.e2e.harness import NodeProcess, run_node
+from tests.e2e.harness import NodeProcess, run_node, until
 
 SCREENSHOT_VARIANTS = (
     ("light", "en", DESKTOP),
@@ -118,3 +128,22 @@ def take_screenshots(open_page: Callable[..., Page]) -> Callable[..., None]:
             page.context.close()
 
     return take
+
+
+@pytest.fixture
+def inspect(take_screenshots: Callable[..., None]) -> Inspect:
+    """Return a function that checks a page's accessibility and its width on a phone, and saves its screenshots."""
+
+    def inspect_page(page: Page, name: str, selector: str) -> None:
+        def wait(shown: Page, _language: str) -> None:
+            shown.locator(selector).first.wait_for()
+            expect(shown.locator("[data-loading]")).to_have_count(0)
+
+        wait(page, "en")
+        assert_accessible(page)
+        page.set_viewport_size({"width": PHONE, "height": 844})
+        until(lambda: page.evaluate("document.documentElement.scrollWidth") == PHONE, f"{name} fits a phone")
+        page.set_viewport_size({"width": DESKTOP, "height": 900})
+        take_screenshots(name, page.url, wait)
+
+    return inspect_page

@@ -9,9 +9,9 @@ import pytest
 from playwright.sync_api import Locator, Page, Route, expect
 
 from iarnet.models.access import Role
-from tests.console.browser import DESKTOP, PHONE, BrowserErrors, assert_accessible
+from tests.console.browser import BrowserErrors, Inspect, assert_accessible
 from tests.console.test_apps import click
-from tests.console.test_tasks import ENDLESS, confirm, download, expect_state, fill_form, read_command, wait_for
+from tests.console.test_tasks import ENDLESS, confirm, download, expect_state, fill_form, read_command
 from tests.devices import configure_devices, create_device
 from tests.e2e.busybox import application, server
 from tests.e2e.harness import NodeProcess, run_node, until
@@ -22,7 +22,6 @@ pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
 
 APP = "access-board"
 OpenPage = Callable[..., Page]
-Inspect = Callable[[Page, str, str], None]
 
 # The controls that change nothing on the node, except that everyone manages their own API tokens.
 HARMLESS = r"Copy|Download|Export|Show|View|Search|Zoom|Fit|Follow|Pause|Refresh now|Actions (for|of)|Create a token"
@@ -57,21 +56,6 @@ def workload_paths(node: NodeProcess, tmp_path_factory: pytest.TempPathFactory) 
     wait_for_end(node, task)
     deployment = node.api("GET", f"/api/v1/apps/{APP}").json()["deployment"]["id"]
     return [f"/ui/apps/{APP}", f"/ui/apps/{APP}/deployments/{deployment}", f"/ui/tasks/{task}"]
-
-
-@pytest.fixture
-def inspect(take_screenshots: Callable[..., None]) -> Inspect:
-    """Return a function that checks a page's accessibility and its width on a phone, and saves its screenshots."""
-
-    def inspect_page(page: Page, name: str, selector: str) -> None:
-        wait_for(selector)(page, "en")
-        assert_accessible(page)
-        page.set_viewport_size({"width": PHONE, "height": 844})
-        until(lambda: page.evaluate("document.documentElement.scrollWidth") == PHONE, f"{name} fits a phone")
-        page.set_viewport_size({"width": DESKTOP, "height": 900})
-        take_screenshots(name, page.url, wait_for(selector))
-
-    return inspect_page
 
 
 def sign_in(page: Page, name: str, password: str = PASSWORD) -> None:

@@ -2,6 +2,7 @@ import { useQuery } from "@tanstack/react-query";
 import { createContext, type ReactNode, use, useLayoutEffect } from "react";
 import { type Action, caller, permits, selectedProject } from "@/api/caller";
 import { api, unwrap } from "@/api/client";
+import type { CliArgument } from "@/lib/cli";
 import { useStore } from "@/lib/store";
 import { findPageAction } from "./pages";
 
@@ -56,4 +57,9 @@ export function useProjects() {
 /** Return whether there is a project to choose. If not, pages do not mention projects. */
 export function useHasProjects(): boolean {
   return (useProjects().data?.length ?? 0) > 1;
+}
+
+/** Return the option that names a project in a command, unless there is only one project. */
+export function useProjectOption(project: string | undefined): CliArgument[] {
+  return useHasProjects() && project ? ["--project", project] : [];
 }

@@ -6,15 +6,22 @@ export interface ChangeMessage {
   changes?: { kind: keyof typeof LIST_KEYS; name: string }[];
 }
 
-/** The lists that each kind of subject affects. A pool shows its providers' capacity, and a group its peers' status. */
+/**
+ * The lists that each kind of subject affects. A pool shows its providers' capacity, a group its peers' status, and a
+ * resource the status of its application, allocation or restore.
+ */
 const LIST_KEYS = {
-  app: ["apps", "placements", "quotas"],
+  app: ["apps", "placements", "quotas", "resources"],
+  backup: ["backups", "resources"],
+  backup_target: ["backup-targets"],
   provider: ["providers", "pools"],
   peer: ["peers", "groups"],
   group: ["groups"],
   pool: ["pools"],
-  project: ["projects", "quotas", "bindings"],
-  task: ["tasks", "placements", "quotas"],
+  project: ["projects", "quotas", "bindings", "backup-targets"],
+  resource: ["resources"],
+  service: ["services"],
+  task: ["tasks", "placements", "quotas", "resources"],
   user: ["users", "tokens"],
   task_template: ["task-templates"],
 };

@@ -654,6 +654,8 @@ export interface paths {
         /**
          * List applications
          * @description Return the matching applications with their recent traffic, and the number in each status.
+         *
+         *     The applications that run resources are left out.
          */
         get: operations["listApps"];
         put?: never;
@@ -1618,6 +1620,462 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/v1/services": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List services
+         * @description Return components that have a port, resources that have a server, and external services.
+         */
+        get: operations["listServices"];
+        put?: never;
+        /**
+         * Register an external service
+         * @description Create or replace an external service, and return it after its first health check.
+         *
+         *     An endpoint on the node's machine, or in a private network that is not in `service_gateway.allowed_networks`,
+         *     needs the permission `service.register_private`.
+         */
+        post: operations["registerService"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/services/call": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Call a service
+         * @description Send an HTTP request to a healthy endpoint, and return its response, whatever its status.
+         *
+         *     Redirects are not followed. The response may have at most 3 MiB.
+         */
+        post: operations["callService"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/services/{service}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Get a service
+         * @description Return a service with the health of its endpoints.
+         */
+        get: operations["getService"];
+        put?: never;
+        post?: never;
+        /**
+         * Remove an external service
+         * @description Delete an external service's registration, configuration and key.
+         */
+        delete: operations["deregisterService"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/services/{service}/renew": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Renew an external service
+         * @description Start the service's TTL again, also after it has expired.
+         */
+        post: operations["renewService"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/services/{service}/key": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Expose a service for direct calls
+         * @description Create a key with which clients call the service at the gateway's own address, without the API.
+         */
+        post: operations["exposeService"];
+        /**
+         * Stop direct calls to a service
+         * @description Delete the service's key.
+         */
+        delete: operations["unexposeService"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/services/{service}/config": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Get or watch a service's configuration
+         * @description Return the newest version of the configuration, or the given `version`.
+         *
+         *     With `follow`, stream the newest version and every later one. `version` or the `Last-Event-ID` header then names
+         *     the one that the client has, and the stream starts after it.
+         */
+        get: operations["getServiceConfig"];
+        /**
+         * Set a service's configuration
+         * @description Store the values as the next version, unless the newest one has them. They are not encrypted.
+         */
+        put: operations["setServiceConfig"];
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/services/{service}/config/versions": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List the versions of a service's configuration
+         * @description Return the last 100 versions.
+         */
+        get: operations["listServiceConfigs"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/resource-types": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List resource types
+         * @description Return the types from which this node creates resources, with their settings.
+         */
+        get: operations["listResourceTypes"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/resources": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List resources
+         * @description Return databases, stores and held capacity with their status.
+         */
+        get: operations["listManagedResources"];
+        put?: never;
+        /**
+         * Create or register a resource
+         * @description Create a resource in the selected project.
+         *
+         *     A plugin's type, a path and a private address also need `node.attach_resources`, and capacity needs `task.run`.
+         */
+        post: operations["createManagedResource"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/resources/{resource}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Get a resource
+         * @description Return a resource's settings, status and bound applications.
+         */
+        get: operations["getManagedResource"];
+        put?: never;
+        post?: never;
+        /**
+         * Delete a resource
+         * @description Delete a resource that is bound to no application. An external database or store is only forgotten.
+         */
+        delete: operations["deleteManagedResource"];
+        options?: never;
+        head?: never;
+        /**
+         * Change a resource's settings
+         * @description Start deploying a resource with changed settings. A backup precedes a new major version.
+         */
+        patch: operations["updateManagedResource"];
+        trace?: never;
+    };
+    "/api/v1/backups": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List backups
+         * @description Return all backups, or those of one application or resource, including deleted ones.
+         */
+        get: operations["listBackups"];
+        put?: never;
+        /**
+         * Back up an application or a resource
+         * @description Start a backup. It holds the application's lock, so no deployment can run at the same time.
+         */
+        post: operations["createBackup"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/backups/{backup_id}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Get a backup
+         * @description Return a backup with its parts.
+         */
+        get: operations["getBackup"];
+        put?: never;
+        post?: never;
+        /**
+         * Delete a backup
+         * @description Mark a backup for deletion. It is listed as `deleting` until its data has been removed from the target.
+         */
+        delete: operations["deleteBackup"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/backups/{backup_id}/verify": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Verify a backup
+         * @description Restore a backup into a scratch instance and check its health. The application's data is not touched.
+         *
+         *     If the application is stopped or deleted, the backup is only read and compared with its checksums.
+         */
+        post: operations["verifyBackup"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/backups/{backup_id}/restore": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Restore a backup
+         * @description Verify a backup, back up the current data, and replace it. The backup stays within its project.
+         *
+         *     Creating a resource also needs the permission `resource.create`.
+         */
+        post: operations["restoreBackup"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/restores": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List restores and verifications
+         * @description Return all restores and verifications, or those of one backup. They are deleted with their backup.
+         */
+        get: operations["listRestores"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/backup-schedules": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List backup schedules
+         * @description Return all schedules, or that of one application or resource.
+         */
+        get: operations["listBackupSchedules"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/backup-schedules/{app}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        /**
+         * Set a backup schedule
+         * @description Replace the schedule of an application or a resource. Its retention applies after the next scheduled backup.
+         */
+        put: operations["setBackupSchedule"];
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/backup-targets": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List backup targets
+         * @description Return the targets, including the `local` one of each project.
+         */
+        get: operations["listBackupTargets"];
+        put?: never;
+        /**
+         * Add a backup target
+         * @description Open the restic repository at a location, or create one, and store the target if that works.
+         *
+         *     A directory, an HTTP URL and a private address also need the permission `node.store_backups`.
+         */
+        post: operations["addBackupTarget"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/backup-targets/{target}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        post?: never;
+        /**
+         * Remove a backup target
+         * @description Remove a target that holds no backup. Its repository stays, and so does its key, for a target of that name.
+         */
+        delete: operations["removeBackupTarget"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/backup-targets/{target}/key": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Reveal the key of a backup target
+         * @description Return the password with which restic reads the target without a node. The request is audited.
+         */
+        post: operations["revealBackupTargetKey"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/v1/catalog": {
         parameters: {
             query?: never;
@@ -1674,6 +2132,199 @@ export interface paths {
          * @description Return the components with overrides applied as an `iarnet.yaml`, without the values of secrets.
          */
         post: operations["exportDraft"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/moves": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List moves
+         * @description Return the newest moves of all applications, or of one.
+         */
+        get: operations["listMoves"];
+        put?: never;
+        /**
+         * Move components
+         * @description Start moving components and their volumes to another provider. The source is kept until it is confirmed.
+         */
+        post: operations["startMove"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/moves/plan": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Preview a move
+         * @description Return the components and volumes that would move. The target's capacity is checked only by the move itself.
+         */
+        post: operations["planMove"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/moves/{app}/{move_id}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Get a move
+         * @description Return a move with its step and the bytes copied so far.
+         */
+        get: operations["getMove"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/moves/{app}/{move_id}/cancel": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Cancel a move
+         * @description Cancel a move that has not switched to its target. The components keep running, or restart, on the source.
+         */
+        post: operations["cancelMove"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/moves/{app}/{move_id}/confirm": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Confirm a move
+         * @description Delete the copy that is not in use (`spare_copy`), which after a successful move is the source.
+         *
+         *     If its provider is unavailable, `force` deletes only the records, and leaves the data there.
+         */
+        post: operations["confirmMove"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/apps/{app}/bindings": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List the bindings of an application
+         * @description Return the resources that are bound to an application, and whether each binding is in effect.
+         */
+        get: operations["listAppBindings"];
+        put?: never;
+        /**
+         * Bind a resource
+         * @description Start binding a resource of the application's project. A running application is deployed again with it.
+         *
+         *     If that fails, the binding is removed again. `copy_data` replaces the resource's data after a backup, and also
+         *     needs the permission `resource.delete`.
+         */
+        post: operations["bindResource"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/apps/{app}/bindings/{bound}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        post?: never;
+        /**
+         * Unbind a resource
+         * @description Start removing a binding. It stays if the application does not start without it. No data is deleted.
+         */
+        delete: operations["unbindResource"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/resources/{resource}/bindings": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List the bindings of a resource
+         * @description Return the applications that a resource is bound to, and whether each binding is in effect.
+         */
+        get: operations["listResourceBindings"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/resources/{resource}/rotate": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Rotate the credentials of a resource
+         * @description Start changing a resource's password. Its server restarts, and then each application that uses it.
+         */
+        post: operations["rotateResourceCredentials"];
         delete?: never;
         options?: never;
         head?: never;
@@ -1832,6 +2483,52 @@ export interface paths {
          * @description Check and measure a provider now. If this node does not monitor it, return its last reported state.
          */
         post: operations["refreshProvider"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/providers/{provider_id}/cordon": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        /**
+         * Cordon a provider
+         * @description Keep new applications, tasks, claims and allocations off a provider. What is there keeps running.
+         */
+        put: operations["cordonProvider"];
+        post?: never;
+        /**
+         * Uncordon a provider
+         * @description Remove this node's cordon. Nothing moves back, and a cordon of the provider's owner stays.
+         */
+        delete: operations["uncordonProvider"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/providers/{provider_id}/drain-plan": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Plan the drain of a provider
+         * @description Return the moves that would empty a provider, and what they would leave. Nothing is changed.
+         *
+         *     To drain the provider, cordon it, start the first move with `POST /api/v1/moves`, wait for it, and plan again.
+         */
+        get: operations["planDrain"];
+        put?: never;
+        post?: never;
         delete?: never;
         options?: never;
         head?: never;
@@ -4483,6 +5180,11 @@ export interface components {
              */
             status: "active" | "unreachable" | "draining";
             /**
+             * Is Cordoned
+             * @default false
+             */
+            is_cordoned: boolean;
+            /**
              * Architecture
              * @default
              */
@@ -5382,6 +6084,18 @@ export interface components {
             lastUpdated: string;
         };
         /**
+         * AppliedBinding
+         * @description A binding as a revision has it, and the components that it applies to.
+         */
+        AppliedBinding: {
+            binding: components["schemas"]["ResourceBinding"];
+            /**
+             * Components
+             * @default []
+             */
+            components: string[];
+        };
+        /**
          * AuditCheckpoint
          * @description The end of the chain at some time. Kept outside the database, it proves that no earlier record was lost.
          */
@@ -5508,6 +6222,413 @@ export interface components {
             problem: string;
         };
         /**
+         * Backup
+         * @description A copy of the data of an application or a resource, which it outlives.
+         *
+         *     Attributes:
+         *         resource: Set if `app` is a managed resource.
+         *         cause: Retention deletes only the backups with the cause `schedule`.
+         *         node: The node that wrote it.
+         *         repository_id: The ID of the restic repository; empty before anything was written.
+         *         failure: Why it failed, is corrupt, or could not be deleted yet.
+         *         verified_at: When it last passed a verification.
+         *         run_id: The run of the workflow `change.APP`.
+         */
+        Backup: {
+            /**
+             * Id
+             * @example 3f9c1a7be204
+             */
+            id: string;
+            /**
+             * App
+             * @example shop
+             */
+            app: string;
+            /** Project */
+            project: string;
+            resource: components["schemas"]["ResourceOrigin"] | null;
+            /**
+             * Target
+             * @example offsite
+             */
+            target: string;
+            /**
+             * Cause
+             * @default manual
+             * @enum {string}
+             */
+            cause: "manual" | "schedule" | "upgrade" | "restore";
+            /**
+             * Status
+             * @default running
+             * @enum {string}
+             */
+            status: "running" | "succeeded" | "failed" | "corrupt" | "deleting";
+            /**
+             * Parts
+             * @default []
+             */
+            parts: components["schemas"]["BackupPart"][];
+            /**
+             * Size Bytes
+             * @description The size of all parts, before compression.
+             * @default 0
+             */
+            size_bytes: number;
+            /**
+             * Node
+             * @default
+             */
+            node: string;
+            /**
+             * Repository Id
+             * @default
+             */
+            repository_id: string;
+            failure: components["schemas"]["DeploymentFailure"] | null;
+            /** Actor */
+            actor: string;
+            /** Run Id */
+            run_id: string;
+            /**
+             * Created At
+             * Format: date-time
+             * @example 2026-12-24T18:00:00Z
+             */
+            created_at: string;
+            /** Finished At */
+            finished_at: string | null;
+            /** Verified At */
+            verified_at: string | null;
+        };
+        /**
+         * BackupList
+         * @description Backups, newest first.
+         */
+        BackupList: {
+            /** Backups */
+            backups: components["schemas"]["Backup"][];
+        };
+        /**
+         * BackupOptions
+         * @description What to back up, and where.
+         */
+        BackupOptions: {
+            /**
+             * App
+             * @description An application or a resource.
+             * @example shop
+             */
+            app: string;
+            /**
+             * Target
+             * @description By default, that of its schedule, or else `local`.
+             */
+            target?: string | null;
+            /**
+             * Components
+             * @description By default, all that have volumes.
+             * @default []
+             */
+            components?: string[];
+            /**
+             * Stop
+             * @description Whether to stop a component while its volumes are copied. By default, only resources, databases, caches and queues are stopped. A component with a dump command is never stopped.
+             */
+            stop?: boolean | null;
+        };
+        /**
+         * BackupPart
+         * @description A component's dump, or a tar archive of one volume.
+         *
+         *     Attributes:
+         *         volume: The key of the volume; empty for a dump.
+         *         is_consistent: False if files changed while they were copied.
+         *         secret_versions: The versions of the component's secrets at that time.
+         */
+        BackupPart: {
+            /**
+             * Component
+             * @example web
+             */
+            component: string;
+            /**
+             * Volume
+             * @default
+             */
+            volume: string;
+            /**
+             * Is Consistent
+             * @default true
+             */
+            is_consistent: boolean;
+            /**
+             * Secret Versions
+             * @default {}
+             */
+            secret_versions: {
+                [key: string]: string;
+            };
+            stream: components["schemas"]["StoredStream"];
+        };
+        /**
+         * BackupRunAccepted
+         * @description A started run. `id` is that of the backup or restore, which is listed as soon as the run has begun.
+         */
+        BackupRunAccepted: {
+            /**
+             * Id
+             * @example 3f9c1a7be204
+             */
+            id: string;
+            /**
+             * App
+             * @example shop
+             */
+            app: string;
+            run: components["schemas"]["RunAccepted"];
+        };
+        /**
+         * BackupScheduleList
+         * @description Schedules, ordered by application.
+         */
+        BackupScheduleList: {
+            /** Schedules */
+            schedules: components["schemas"]["BackupScheduleView"][];
+        };
+        /**
+         * BackupScheduleView
+         * @description A schedule, and when its next backup is due. That is null while it is disabled.
+         */
+        BackupScheduleView: {
+            /**
+             * Enabled
+             * @default true
+             */
+            enabled: boolean;
+            /**
+             * Every Hours
+             * @default 24
+             */
+            every_hours: number;
+            /**
+             * At
+             * @description The time of day in UTC from which the intervals are counted.
+             * @default 02:00
+             */
+            at: string;
+            /**
+             * Target
+             * @default local
+             * @example offsite
+             */
+            target: string;
+            /**
+             * Stop
+             * @description As in a request for a backup.
+             */
+            stop: boolean | null;
+            /**
+             * @default {
+             *       "last": 3,
+             *       "daily": 7,
+             *       "weekly": 4,
+             *       "monthly": 0
+             *     }
+             */
+            retention: components["schemas"]["Retention"];
+            /**
+             * App
+             * @example shop
+             */
+            app: string;
+            /** Project */
+            project: string;
+            /** Last Due At */
+            last_due_at: string | null;
+            /** Next Due At */
+            next_due_at: string | null;
+        };
+        /**
+         * BackupTarget
+         * @description One restic repository.
+         *
+         *     Attributes:
+         *         location: An absolute path, or the URL of a bucket with an optional prefix.
+         *         access_key_secret: The stored name of the secret with the S3 access key ID.
+         *         secret_key_secret: The stored name of the secret with the S3 secret access key.
+         *         allows_private: Whether the URL may lead to a private address, because an administrator has added it.
+         *         repository_id: Empty until the repository has been opened, and always for `LOCAL_TARGET`.
+         */
+        BackupTarget: {
+            /**
+             * Name
+             * @example offsite
+             */
+            name: string;
+            /** Project */
+            project: string;
+            /**
+             * Kind
+             * @enum {string}
+             */
+            kind: "directory" | "s3";
+            /**
+             * Location
+             * @example https://s3.example.com/backups/shop
+             */
+            location: string;
+            /**
+             * Region
+             * @default
+             */
+            region: string;
+            /**
+             * Access Key Secret
+             * @default
+             */
+            access_key_secret: string;
+            /**
+             * Secret Key Secret
+             * @default
+             */
+            secret_key_secret: string;
+            /**
+             * Allows Private
+             * @default false
+             */
+            allows_private: boolean;
+            /**
+             * Repository Id
+             * @default
+             */
+            repository_id: string;
+        };
+        /**
+         * BackupTargetKey
+         * @description The password of a target's restic repository.
+         */
+        BackupTargetKey: {
+            /** Key */
+            key: string;
+        };
+        /**
+         * BackupTargetList
+         * @description Backup targets, ordered by project. Each project's `local` target comes first.
+         */
+        BackupTargetList: {
+            /** Targets */
+            targets: components["schemas"]["BackupTarget"][];
+        };
+        /**
+         * BindingOptions
+         * @description How a resource is bound to an application.
+         */
+        BindingOptions: {
+            /**
+             * Resource
+             * @example main
+             */
+            resource: string;
+            /**
+             * Components
+             * @description The components that get it. By default, all except databases, caches and queues, or with `replaces`, the clients of that component.
+             * @default []
+             */
+            components?: string[];
+            /**
+             * Prefix
+             * @description Put before the name of each environment variable.
+             * @default
+             */
+            prefix?: string;
+            /**
+             * Replaces
+             * @description A database of the application that the resource replaces. Its volumes are kept.
+             */
+            replaces?: string | null;
+            /**
+             * Copy Data
+             * @description Whether to replace all data in the resource with that of `replaces`. Required if it has data.
+             */
+            copy_data?: boolean | null;
+            /**
+             * Path
+             * @description Where a file resource is mounted.
+             */
+            path?: string | null;
+            /**
+             * Read Only
+             * @description Mount a file resource read-only.
+             * @default false
+             */
+            read_only?: boolean;
+        };
+        /**
+         * BindingStatus
+         * @description A binding, and whether it is in effect. It has no values of variables.
+         *
+         *     - `active`: the application runs with it, and its network path is open.
+         *     - `pending`: the application or the resource is not running, or a change has yet to apply it.
+         *     - `failed`: the network path cannot be opened.
+         *     - `copying`: the data of the replaced component is being copied, and its clients are stopped.
+         *     - `unbinding`: it is deleted once the application runs without it.
+         */
+        BindingStatus: {
+            /**
+             * App
+             * @example shop
+             */
+            app: string;
+            /**
+             * Resource
+             * @example main
+             */
+            resource: string;
+            /**
+             * State
+             * @enum {string}
+             */
+            state: "active" | "pending" | "failed" | "copying" | "unbinding";
+            /**
+             * Message
+             * @description Why it is not active.
+             * @default
+             */
+            message: string;
+            /**
+             * Components
+             * @description Those that have it, or else those that were named.
+             */
+            components: string[];
+            /**
+             * Variables
+             * @example [
+             *       "DATABASE_URL"
+             *     ]
+             */
+            variables: string[];
+            /** Replaces */
+            replaces: string | null;
+            /**
+             * Path
+             * @description Where it is mounted.
+             * @example null
+             */
+            path: string | null;
+            /** Read Only */
+            read_only: boolean;
+            /**
+             * Created At
+             * Format: date-time
+             * @example 2026-12-24T18:00:00Z
+             */
+            created_at: string;
+            /** Created By */
+            created_by: string;
+        };
+        /**
          * BuildLogView
          * @description Output of a component's image build.
          */
@@ -5613,6 +6734,45 @@ export interface components {
             certificate: string;
         };
         /**
+         * CallServiceBody
+         * @description An HTTP request to a service. A `body` that is a string is sent as it is, and any other value as JSON.
+         */
+        CallServiceBody: {
+            /**
+             * Service
+             * @example shop.web
+             */
+            service: string;
+            /**
+             * Method
+             * @default GET
+             * @enum {string}
+             */
+            method?: "GET" | "HEAD" | "POST" | "PUT" | "PATCH" | "DELETE" | "OPTIONS";
+            /**
+             * Path
+             * @description The path and the query.
+             * @default /
+             * @example /v1/models?limit=10
+             */
+            path?: string;
+            /**
+             * Headers
+             * @default {}
+             */
+            headers?: {
+                [key: string]: string;
+            };
+            body?: components["schemas"]["JsonValueInput"];
+            /**
+             * Encoding
+             * @description The encoding of a `body` that is a string.
+             * @default text
+             * @enum {string}
+             */
+            encoding?: "text" | "base64";
+        };
+        /**
          * Caller
          * @description The principal of a request. It may perform `actions` anywhere, and those in `projects` in that project.
          *
@@ -5638,7 +6798,7 @@ export interface components {
              */
             groups: string[];
             /** Actions */
-            actions: ("account.manage" | "account.read" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.discard" | "app.exec" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.impersonate" | "node.manage_secrets" | "node.read" | "node.read_files" | "node.read_logs" | "payload.decode" | "payload.encode" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
+            actions: ("account.manage" | "account.read" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.discard" | "app.exec" | "app.move" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "backup.create" | "backup.manage" | "backup.manage_targets" | "backup.read" | "backup.restore" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.attach_resources" | "node.impersonate" | "node.manage_secrets" | "node.read" | "node.read_files" | "node.read_logs" | "node.store_backups" | "payload.decode" | "payload.encode" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "resource.bind" | "resource.configure" | "resource.create" | "resource.delete" | "resource.read" | "resource.rotate" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "service.call" | "service.expose" | "service.read" | "service.register" | "service.register_private" | "service.renew" | "service_config.read" | "service_config.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
             /**
              * Projects
              * @example {
@@ -5648,7 +6808,7 @@ export interface components {
              *     }
              */
             projects: {
-                [key: string]: ("account.manage" | "account.read" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.discard" | "app.exec" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.impersonate" | "node.manage_secrets" | "node.read" | "node.read_files" | "node.read_logs" | "payload.decode" | "payload.encode" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
+                [key: string]: ("account.manage" | "account.read" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.discard" | "app.exec" | "app.move" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "backup.create" | "backup.manage" | "backup.manage_targets" | "backup.read" | "backup.restore" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.attach_resources" | "node.impersonate" | "node.manage_secrets" | "node.read" | "node.read_files" | "node.read_logs" | "node.store_backups" | "payload.decode" | "payload.encode" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "resource.bind" | "resource.configure" | "resource.create" | "resource.delete" | "resource.read" | "resource.rotate" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "service.call" | "service.expose" | "service.read" | "service.register" | "service.register_private" | "service.renew" | "service_config.read" | "service_config.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
             };
             /** Expires At */
             expires_at: string | null;
@@ -5802,6 +6962,30 @@ export interface components {
              * @default false
              */
             force?: boolean;
+        };
+        /**
+         * CircuitBreaker
+         * @description When the gateway refuses calls instead of passing them on.
+         *
+         *     Calls beyond `max_requests` at a time fail at once. After `failures` consecutive timeouts, failed connections or
+         *     responses with 502, 503 or 504, an endpoint gets no calls for `open_s` seconds.
+         */
+        CircuitBreaker: {
+            /**
+             * Max Requests
+             * @default 1024
+             */
+            max_requests: number;
+            /**
+             * Failures
+             * @default 5
+             */
+            failures: number;
+            /**
+             * Open S
+             * @default 10
+             */
+            open_s: number;
         };
         /**
          * CircuitBreakerLimits
@@ -8169,6 +9353,52 @@ export interface components {
             description?: string;
         };
         /**
+         * CreateResourceBody
+         * @description A new resource.
+         *
+         *     Attributes:
+         *         id: Its name, which no other resource or application of the node may have.
+         *         type: One of `GET /api/v1/resource-types`. The type `external` needs `url`.
+         *         config: Settings of the type. The others get their defaults.
+         *         url: The URL or absolute path of an existing database or store. Its password is stored as a secret.
+         *         reuse_data: Start with the volumes that a deleted resource of this name has left.
+         * @example {
+         *       "config": {
+         *         "memory": "1Gi"
+         *       },
+         *       "id": "main",
+         *       "type": "postgres"
+         *     }
+         */
+        CreateResourceBody: {
+            /**
+             * Id
+             * @example shop
+             */
+            id: string;
+            /**
+             * Type
+             * @example web
+             */
+            type: string;
+            /**
+             * Config
+             * @default {}
+             */
+            config?: {
+                [key: string]: boolean | number | string;
+            };
+            /** Url */
+            url?: string | null;
+            /** @default {} */
+            placement?: components["schemas"]["ResourcePlacement"];
+            /**
+             * Reuse Data
+             * @default false
+             */
+            reuse_data?: boolean;
+        };
+        /**
          * CreateRouteBody
          * @description Route to add. `id` defaults to a name derived from the application, component and path.
          */
@@ -8361,6 +9591,32 @@ export interface components {
              * @example 2026-12-24T18:00:00Z
              */
             expires_at: string;
+        };
+        /**
+         * DeclaredResources
+         * @description What an external service says that it uses. It is listed with the service, and reserves nothing.
+         */
+        DeclaredResources: {
+            /**
+             * Cpu
+             * @example 2
+             */
+            cpu: string | null;
+            /**
+             * Memory
+             * @example 4Gi
+             */
+            memory: string | null;
+            /**
+             * Gpu
+             * @example 1
+             */
+            gpu: string | null;
+            /**
+             * Storage
+             * @example 100Gi
+             */
+            storage: string | null;
         };
         /**
          * DeployComponentsBody
@@ -9132,6 +10388,69 @@ export interface components {
             };
         };
         /**
+         * DrainMove
+         * @description The move that takes all of one application off the provider.
+         */
+        DrainMove: {
+            /**
+             * App
+             * @example shop
+             */
+            app: string;
+            plan: components["schemas"]["MovePlan"];
+        };
+        /**
+         * DrainPlan
+         * @description The plan of a drain. The provider is drained once it has neither `moves` nor `remaining` work.
+         *
+         *     Attributes:
+         *         unused_volumes: Volumes on the provider that no component uses, such as the sources of unconfirmed moves.
+         */
+        DrainPlan: {
+            /**
+             * Provider Id
+             * @example rack-2
+             */
+            provider_id: string;
+            /** Moves */
+            moves: components["schemas"]["DrainMove"][];
+            /** Remaining */
+            remaining: components["schemas"]["DrainRemainder"][];
+            /**
+             * Unused Volumes
+             * @example [
+             *       "shop/db/data"
+             *     ]
+             */
+            unused_volumes: string[];
+        };
+        /**
+         * DrainRemainder
+         * @description Work that a drain does not move. A `lease` is the work of another node.
+         */
+        DrainRemainder: {
+            /**
+             * Kind
+             * @enum {string}
+             */
+            kind: "application" | "task" | "claim" | "allocation" | "lease";
+            /**
+             * Name
+             * @example shop
+             */
+            name: string;
+            /**
+             * Reason
+             * @example shop is stopped.
+             */
+            reason: string;
+            /**
+             * Hint
+             * @default
+             */
+            hint: string;
+        };
+        /**
          * DriftFinding
          * @description A difference between a provider and the store, and the action that corrects it.
          *
@@ -9745,6 +11064,11 @@ export interface components {
             /** Access Port */
             access_port: number | null;
             /**
+             * Is Binding
+             * @default false
+             */
+            is_binding: boolean;
+            /**
              * Created At
              * Format: date-time
              * @example 2026-12-24T18:00:00Z
@@ -9790,7 +11114,8 @@ export interface components {
          *
          *     `ref` is a branch, tag or commit; empty selects the default branch. `credential` is the name of a stored secret (a
          *     token for HTTPS, a private key for SSH), never the value. `subdir` restricts the application to a directory of the
-         *     repository.
+         *     repository. With a `declaration`, the source is generated: that text is its `iarnet.yaml`, and `url` only
+         *     names it.
          */
         GitSource: {
             /** Url */
@@ -9982,6 +11307,22 @@ export interface components {
              * @default 3
              */
             retries: number;
+        };
+        /**
+         * HelperVolume
+         * @description A volume by its key (`{component}/{volume}`).
+         *
+         *     `path` is where the component mounts it. A cluster notes that on a claim that the helper creates, in order to
+         *     recognize an image volume later. It may be empty for a declared volume, and for one that exists.
+         */
+        HelperVolume: {
+            /** Key */
+            key: string;
+            /**
+             * Path
+             * @default
+             */
+            path: string;
         };
         /**
          * HostCpu
@@ -10303,7 +11644,7 @@ export interface components {
          *     which it quotes more than `max_price`. `devices` are those that the ledger has granted; the owner of a peer's
          *     provider replaces them with its own choice for `device_needs`.
          *     `priority`, `preemptible` and `is_claim` are those of a task, for the ledger of a peer. `project` selects the
-         *     registry credential, and the network of a task.
+         *     registry credential, and the network of a task. `mounts` are the volumes of bound resources.
          */
         InstanceSpec: {
             /** Name */
@@ -10358,6 +11699,11 @@ export interface components {
              *     }
              */
             image_volumes: components["schemas"]["ImageVolumes"];
+            /**
+             * Mounts
+             * @default []
+             */
+            mounts: components["schemas"]["SharedMount"][];
             /**
              * @default {
              *       "cpu_millis": 0,
@@ -10612,6 +11958,7 @@ export interface components {
             /** Tokens */
             tokens: components["schemas"]["JoinTokenInfo"][];
         };
+        JsonValue: unknown;
         /**
          * KeptInstance
          * @description An instance that already matches the desired state or, unless `in_scope`, that the change leaves out.
@@ -10730,6 +12077,86 @@ export interface components {
             requested: {
                 [key: string]: components["schemas"]["Resources"];
             };
+        };
+        /**
+         * ManagedResourceList
+         * @description Resources, ordered by name.
+         */
+        ManagedResourceList: {
+            /** Resources */
+            resources: components["schemas"]["ManagedResourceView"][];
+        };
+        /**
+         * ManagedResourceView
+         * @description A database, a store or capacity.
+         *
+         *     Attributes:
+         *         id: Its name. One of the kind `template` runs as the component `server` of the application with this name.
+         *         type: For the kind `external`, what the scheme of `url` stands for.
+         *         config: The value of every setting of its type.
+         *         message: Why it is not ready.
+         *         url: The address of an external resource or a plugin's, without the password.
+         *         provider_id: Where it runs, or holds capacity.
+         *         allocation_id: For the kind `capacity`, the allocation that tasks and claims name to run in it.
+         *         bound_apps: The applications that it is bound to.
+         *         is_configured: Whether a node's configuration file declares it.
+         */
+        ManagedResourceView: {
+            /**
+             * Id
+             * @example main
+             */
+            id: string;
+            /**
+             * Project
+             * @example vision
+             */
+            project: string;
+            /**
+             * Type
+             * @example postgres
+             */
+            type: string;
+            /**
+             * Kind
+             * @enum {string}
+             */
+            kind: "template" | "external" | "capacity" | "plugin";
+            /**
+             * Config
+             * @example {
+             *       "memory": "1Gi",
+             *       "version": "15"
+             *     }
+             */
+            config: {
+                [key: string]: boolean | number | string;
+            };
+            /**
+             * Status
+             * @enum {string}
+             */
+            status: "pending" | "deploying" | "restoring" | "ready" | "unhealthy" | "failed" | "stopped" | "deleting";
+            /** Message */
+            message: string;
+            /** Url */
+            url: string;
+            /** Provider Id */
+            provider_id: string;
+            /** Allocation Id */
+            allocation_id: string;
+            /** Bound Apps */
+            bound_apps: string[];
+            /** Is Configured */
+            is_configured: boolean;
+            /** Created By */
+            created_by: string;
+            /**
+             * Created At
+             * Format: date-time
+             * @example 2026-12-24T18:00:00Z
+             */
+            created_at: string;
         };
         /**
          * MembershipProblem
@@ -10895,6 +12322,183 @@ export interface components {
             fix: string;
         };
         /**
+         * Move
+         * @description One run of `MoveComponents`.
+         *
+         *     Attributes:
+         *         step: The step that is running, or at which the move ended.
+         *         is_switched: The application's data is on the target. Until then, the source is the only writable copy.
+         *         spare_copy: The provider with the copy that is not in use: the target until the switch, and then the source.
+         *             It is empty before there is one, and once it is deleted.
+         *         keeps_spare_copy: An instance has used that copy, so only a confirmation deletes it.
+         *         size_bytes: The disk space that the volumes occupied when the move started.
+         *         copied_bytes: The bytes transferred so far.
+         *         checksum: What both copies had when the components were stopped.
+         *         downtime_s: The time from stopping the components until they were healthy on the target.
+         */
+        Move: {
+            /**
+             * Id
+             * @example 5d41402abc4b
+             */
+            id: string;
+            /**
+             * App
+             * @example shop
+             */
+            app: string;
+            plan: components["schemas"]["MovePlan"];
+            /**
+             * Actor
+             * @default unknown
+             */
+            actor: string;
+            /**
+             * Run Id
+             * @description The run of the workflow `change.APP`.
+             */
+            run_id: string;
+            /**
+             * Deployment Id
+             * @default
+             */
+            deployment_id: string;
+            /**
+             * Status
+             * @default running
+             * @enum {string}
+             */
+            status: "running" | "awaiting-confirmation" | "completed" | "failed" | "cancelled";
+            /**
+             * Step
+             * @default preparing
+             * @enum {string}
+             */
+            step: "preparing" | "copying" | "stopping" | "synchronizing" | "verifying" | "starting";
+            /**
+             * Is Switched
+             * @default false
+             */
+            is_switched: boolean;
+            /**
+             * Spare Copy
+             * @default
+             */
+            spare_copy: string;
+            /**
+             * Keeps Spare Copy
+             * @default false
+             */
+            keeps_spare_copy: boolean;
+            /**
+             * Size Bytes
+             * @default 0
+             */
+            size_bytes: number;
+            /**
+             * Copied Bytes
+             * @default 0
+             */
+            copied_bytes: number;
+            checksum: components["schemas"]["VolumeChecksum"] | null;
+            /** Downtime S */
+            downtime_s: number | null;
+            failure: components["schemas"]["DeploymentFailure"] | null;
+            /**
+             * Started At
+             * Format: date-time
+             * @example 2026-12-24T18:00:00Z
+             */
+            started_at: string;
+            /** Finished At */
+            finished_at: string | null;
+        };
+        /**
+         * MoveAccepted
+         * @description A move that has started, and its run.
+         */
+        MoveAccepted: {
+            move: components["schemas"]["Move"];
+            run: components["schemas"]["RunAccepted"];
+        };
+        /**
+         * MoveBody
+         * @description The components to move, and the target. Components that share a volume with them move too.
+         * @example {
+         *       "app": "shop",
+         *       "components": [
+         *         "db"
+         *       ],
+         *       "to": "cluster"
+         *     }
+         */
+        MoveBody: {
+            /**
+             * App
+             * @example shop
+             */
+            app: string;
+            /** Components */
+            components: string[];
+            /**
+             * To
+             * @description The ID of the target provider.
+             */
+            to: string;
+        };
+        /**
+         * MoveList
+         * @description List of moves, newest first.
+         */
+        MoveList: {
+            /** Moves */
+            moves: components["schemas"]["Move"][];
+        };
+        /**
+         * MovePlan
+         * @description What a move does. Without `volumes`, the components are replaced as in any deployment.
+         *
+         *     Attributes:
+         *         components: The requested components, and those that share volumes with them.
+         *         source: The provider that has the volumes or, without any, one that runs the components.
+         *         storage_bytes: The size of each volume on a cluster, or 0 for the provider's default.
+         */
+        MovePlan: {
+            /**
+             * Components
+             * @example [
+             *       "db"
+             *     ]
+             */
+            components: string[];
+            /**
+             * Source
+             * @example local-docker
+             */
+            source: string;
+            /**
+             * Target
+             * @example cluster
+             */
+            target: string;
+            /**
+             * Volumes
+             * @default []
+             * @example [
+             *       {
+             *         "key": "db/data",
+             *         "path": "/var/lib/data"
+             *       }
+             *     ]
+             */
+            volumes: components["schemas"]["HelperVolume"][];
+            /**
+             * Storage Bytes
+             * @default 0
+             */
+            storage_bytes: number;
+        };
+        /**
          * NetworkUsage
          * @description The traffic between the host and other machines, and that of each interface by name.
          */
@@ -10911,6 +12515,42 @@ export interface components {
             interfaces: {
                 [key: string]: components["schemas"]["Throughput"];
             };
+        };
+        /**
+         * NewBackupTarget
+         * @description A directory, or a bucket in S3-compatible storage.
+         */
+        NewBackupTarget: {
+            /**
+             * Name
+             * @example offsite
+             */
+            name: string;
+            /**
+             * Location
+             * @description An absolute path on the node, or `https://HOST/BUCKET[/PREFIX]`.
+             */
+            location: string;
+            /**
+             * Region
+             * @default
+             */
+            region?: string;
+            /**
+             * Access Key Secret
+             * @description The secret with the S3 access key ID.
+             */
+            access_key_secret?: string | null;
+            /**
+             * Secret Key Secret
+             * @description The secret with the S3 secret key.
+             */
+            secret_key_secret?: string | null;
+            /**
+             * Key Secret
+             * @description A secret to copy the repository's password from. By default, it is random.
+             */
+            key_secret?: string | null;
         };
         /**
          * NodeHealth
@@ -12526,6 +14166,7 @@ export interface components {
          *         trusted_with_secrets: Whether instances that use secrets may run on it.
          *         peer_limit: For a peer's provider, the most that its owner lets this node reserve while it is idle.
          *         peer_device_limits: For a peer's provider, how many devices of each kind but `gpu` its owner lends this node.
+         *         is_cordoned_by_owner: For a peer's provider, whether its owner has cordoned it.
          *         supported_models: The AI models that its node can serve, from `agent.supported_models`.
          */
         ProviderInfo: {
@@ -12608,6 +14249,11 @@ export interface components {
             peer_device_limits: {
                 [key: string]: number;
             };
+            /**
+             * Is Cordoned By Owner
+             * @default false
+             */
+            is_cordoned_by_owner: boolean;
             /**
              * Supported Models
              * @default []
@@ -12868,6 +14514,12 @@ export interface components {
              * @default false
              */
             is_advertised: boolean;
+            /**
+             * Is Cordoned
+             * @description This node or its owner keeps new work off it.
+             * @default false
+             */
+            is_cordoned: boolean;
             /**
              * Pools
              * @default []
@@ -13130,6 +14782,62 @@ export interface components {
             credential?: string | null;
         };
         /**
+         * RegisterServiceBody
+         * @description An external service and its name.
+         */
+        RegisterServiceBody: {
+            /**
+             * Type
+             * @default http
+             * @example ai-model
+             */
+            type?: string;
+            /**
+             * Endpoints
+             * @example [
+             *       "https://billing.example.com"
+             *     ]
+             */
+            endpoints: string[];
+            /**
+             * Health Check
+             * @example /health
+             */
+            health_check?: string | null;
+            /**
+             * Health Interval S
+             * @default 5
+             */
+            health_interval_s?: number;
+            /**
+             * Timeout S
+             * @default 30
+             */
+            timeout_s?: number;
+            /**
+             * @default {
+             *       "max_requests": 1024,
+             *       "failures": 5,
+             *       "open_s": 10
+             *     }
+             */
+            circuit_breaker?: components["schemas"]["CircuitBreakerInput"];
+            /**
+             * Dependencies
+             * @default []
+             */
+            dependencies?: string[];
+            /** @default {} */
+            resources?: components["schemas"]["DeclaredResourcesInput"];
+            /** Ttl S */
+            ttl_s?: number | null;
+            /**
+             * Name
+             * @example billing
+             */
+            name: string;
+        };
+        /**
          * RegistryList
          * @description The registries for which credentials are stored.
          */
@@ -13279,6 +14987,68 @@ export interface components {
             file_set: string;
         };
         /**
+         * ResourceAccepted
+         * @description A resource, and the run that deploys or deletes it. Without a run, the request has been carried out.
+         */
+        ResourceAccepted: {
+            /**
+             * Id
+             * @example main
+             */
+            id: string;
+            /**
+             * Project
+             * @example vision
+             */
+            project: string;
+            /**
+             * Type
+             * @example postgres
+             */
+            type: string;
+            /**
+             * Kind
+             * @enum {string}
+             */
+            kind: "template" | "external" | "capacity" | "plugin";
+            /**
+             * Config
+             * @example {
+             *       "memory": "1Gi",
+             *       "version": "15"
+             *     }
+             */
+            config: {
+                [key: string]: boolean | number | string;
+            };
+            /**
+             * Status
+             * @enum {string}
+             */
+            status: "pending" | "deploying" | "restoring" | "ready" | "unhealthy" | "failed" | "stopped" | "deleting";
+            /** Message */
+            message: string;
+            /** Url */
+            url: string;
+            /** Provider Id */
+            provider_id: string;
+            /** Allocation Id */
+            allocation_id: string;
+            /** Bound Apps */
+            bound_apps: string[];
+            /** Is Configured */
+            is_configured: boolean;
+            /** Created By */
+            created_by: string;
+            /**
+             * Created At
+             * Format: date-time
+             * @example 2026-12-24T18:00:00Z
+             */
+            created_at: string;
+            run: components["schemas"]["RunAccepted"] | null;
+        };
+        /**
          * ResourceAllocation
          * @description Capacity that is held without an instance.
          *
@@ -13359,6 +15129,102 @@ export interface components {
             available: number;
         };
         /**
+         * ResourceBinding
+         * @description A stored binding, with all that planning needs to know about its resource.
+         *
+         *     Attributes:
+         *         env: The resource's variables, without the prefix. See `format_address_placeholder` for its address.
+         *         password_secret: The stored name of the resource's password, if it has one.
+         *         port: The resource's port, if it is reached through a firewall rule.
+         *         access_port: That rule's port at the gateway. The store assigns it.
+         *         mount: The resource's volume, if components mount it.
+         *         is_exclusive: Only one process may write to `mount`.
+         */
+        ResourceBinding: {
+            /**
+             * Resource
+             * @example main
+             */
+            resource: string;
+            /**
+             * Components
+             * @description The components that get it. By default, all except databases, caches and queues, or with `replaces`, the clients of that component.
+             * @default []
+             */
+            components: string[];
+            /**
+             * Prefix
+             * @description Put before the name of each environment variable.
+             * @default
+             */
+            prefix: string;
+            /**
+             * Replaces
+             * @description A database of the application that the resource replaces. Its volumes are kept.
+             */
+            replaces: string | null;
+            /**
+             * Copy Data
+             * @description Whether to replace all data in the resource with that of `replaces`. Required if it has data.
+             */
+            copy_data: boolean | null;
+            /**
+             * Path
+             * @description Where a file resource is mounted.
+             */
+            path: string | null;
+            /**
+             * Read Only
+             * @description Mount a file resource read-only.
+             * @default false
+             */
+            read_only: boolean;
+            /**
+             * App
+             * @example shop
+             */
+            app: string;
+            /**
+             * Phase
+             * @default bound
+             * @enum {string}
+             */
+            phase: "copying" | "bound" | "unbinding";
+            /**
+             * Env
+             * @default []
+             */
+            env: components["schemas"]["EnvVar"][];
+            /** Password Secret */
+            password_secret: string | null;
+            /** Port */
+            port: number | null;
+            /** Access Port */
+            access_port: number | null;
+            mount: components["schemas"]["SharedMount"] | null;
+            /**
+             * Is Exclusive
+             * @default false
+             */
+            is_exclusive: boolean;
+            /**
+             * Created At
+             * Format: date-time
+             * @example 2026-12-24T18:00:00Z
+             */
+            created_at: string;
+            /** Created By */
+            created_by: string;
+        };
+        /**
+         * ResourceBindingList
+         * @description Bindings, ordered by application and resource.
+         */
+        ResourceBindingList: {
+            /** Bindings */
+            bindings: components["schemas"]["BindingStatus"][];
+        };
+        /**
          * ResourceForm
          * @description A Docker engine, a Kubernetes cluster, or an existing machine that is reached over SSH (`vm`) to register.
          *
@@ -13417,6 +15283,33 @@ export interface components {
             config?: {
                 [key: string]: string;
             };
+        };
+        /**
+         * ResourceOrigin
+         * @description The type and settings of a resource, from which a restore can create it again.
+         */
+        ResourceOrigin: {
+            /**
+             * Type
+             * @example postgres
+             */
+            type: string;
+            /** Settings */
+            settings: {
+                [key: string]: boolean | number | string;
+            };
+        };
+        /**
+         * ResourcePlacement
+         * @description Where a resource is created. Null restricts nothing.
+         */
+        ResourcePlacement: {
+            /** Provider */
+            provider?: string | null;
+            /** Region */
+            region?: string | null;
+            /** Pool */
+            pool?: string | null;
         };
         /**
          * ResourceRequest
@@ -13531,6 +15424,55 @@ export interface components {
             preferred_models?: string[];
         };
         /**
+         * ResourceTypeList
+         * @description Resource types, ordered by name.
+         */
+        ResourceTypeList: {
+            /** Types */
+            types: components["schemas"]["ResourceTypeView"][];
+        };
+        /**
+         * ResourceTypeView
+         * @description A type from which resources are created.
+         *
+         *     Attributes:
+         *         variables: The names of the environment variables that a binding sets.
+         *         has_data: Whether its resources have volumes.
+         *         is_mounted: Whether a binding mounts its volume, instead of opening a network path.
+         *         can_rotate: Whether its resources have a generated password.
+         */
+        ResourceTypeView: {
+            /**
+             * Name
+             * @example postgres
+             */
+            name: string;
+            /**
+             * Kind
+             * @enum {string}
+             */
+            kind: "template" | "external" | "capacity" | "plugin";
+            /** Description */
+            description: string;
+            /** Settings */
+            settings: {
+                [key: string]: components["schemas"]["Setting"];
+            };
+            /**
+             * Variables
+             * @example [
+             *       "DATABASE_URL"
+             *     ]
+             */
+            variables: string[];
+            /** Has Data */
+            has_data: boolean;
+            /** Is Mounted */
+            is_mounted: boolean;
+            /** Can Rotate */
+            can_rotate: boolean;
+        };
+        /**
          * Resources
          * @description CPU in thousandths of a core, memory and storage in bytes, GPU in thousandths of a device.
          */
@@ -13565,6 +15507,162 @@ export interface components {
         RestartBody: {
             /** Component */
             component?: string | null;
+        };
+        /**
+         * Restore
+         * @description A restore of a backup into `app`, or with `verify_only`, into a scratch instance next to it.
+         *
+         *     Attributes:
+         *         step: The step that is running, or at which it ended.
+         *         is_new: `app` had no data, so the backup of its earlier data is deleted after a success.
+         *         previous_backup_id: The backup of the data that was replaced. Restoring it undoes this restore.
+         *         scratch_providers: The providers from which scratch volumes are still to be removed.
+         *         run_id: The run of the workflow `change.APP`.
+         */
+        Restore: {
+            /**
+             * Id
+             * @example 3f9c1a7be204
+             */
+            id: string;
+            /**
+             * Backup Id
+             * @example 3f9c1a7be204
+             */
+            backup_id: string;
+            /**
+             * App
+             * @example shop
+             */
+            app: string;
+            /**
+             * Verify Only
+             * @default false
+             */
+            verify_only: boolean;
+            /**
+             * Is New
+             * @default false
+             */
+            is_new: boolean;
+            /**
+             * Status
+             * @default running
+             * @enum {string}
+             */
+            status: "running" | "succeeded" | "failed";
+            /**
+             * Step
+             * @default verifying
+             * @enum {string}
+             */
+            step: "deploying" | "verifying" | "saving" | "replacing" | "starting" | "reverting";
+            /**
+             * Checks
+             * @default []
+             */
+            checks: components["schemas"]["RestoreCheck"][];
+            /** Previous Backup Id */
+            previous_backup_id: string | null;
+            /**
+             * Notes
+             * @default []
+             */
+            notes: string[];
+            /**
+             * Scratch Providers
+             * @default []
+             */
+            scratch_providers: string[];
+            failure: components["schemas"]["DeploymentFailure"] | null;
+            /** Actor */
+            actor: string;
+            /** Run Id */
+            run_id: string;
+            /**
+             * Created At
+             * Format: date-time
+             * @example 2026-12-24T18:00:00Z
+             */
+            created_at: string;
+            /** Finished At */
+            finished_at: string | null;
+        };
+        /**
+         * RestoreCheck
+         * @description How far a component's data was verified.
+         *
+         *     `checksum`: it was read and is unchanged. `files`: it was also extracted into scratch volumes. `health`: a scratch
+         *     instance also became healthy with it.
+         */
+        RestoreCheck: {
+            /**
+             * Component
+             * @example web
+             */
+            component: string;
+            /**
+             * Level
+             * @enum {string}
+             */
+            level: "checksum" | "files" | "health";
+        };
+        /**
+         * RestoreList
+         * @description Restores and verifications, newest first.
+         */
+        RestoreList: {
+            /** Restores */
+            restores: components["schemas"]["Restore"][];
+        };
+        /**
+         * RestoreOptions
+         * @description Where to restore a backup.
+         */
+        RestoreOptions: {
+            /**
+             * Into
+             * @description The application or resource that gets the data; by default the one that it came from. For the backup of a resource, an unused name creates a resource with the same type and settings.
+             */
+            into?: string | null;
+            /**
+             * Components
+             * @description By default, all.
+             * @default []
+             */
+            components?: string[];
+            /**
+             * Replace
+             * @description Confirms that existing data is replaced.
+             * @default false
+             */
+            replace?: boolean;
+        };
+        /**
+         * Retention
+         * @description Which scheduled backups to keep: the newest `last`, and the newest of each of the latest periods with one.
+         */
+        Retention: {
+            /**
+             * Last
+             * @default 3
+             */
+            last: number;
+            /**
+             * Daily
+             * @default 7
+             */
+            daily: number;
+            /**
+             * Weekly
+             * @default 4
+             */
+            weekly: number;
+            /**
+             * Monthly
+             * @default 0
+             */
+            monthly: number;
         };
         /**
          * RetryAccepted
@@ -13774,6 +15872,11 @@ export interface components {
                     [key: string]: string;
                 };
             };
+            /**
+             * Bindings
+             * @default []
+             */
+            bindings: components["schemas"]["AppliedBinding"][];
             /** Copy Of */
             copy_of: number | null;
             /**
@@ -13887,7 +15990,7 @@ export interface components {
             /** Roles */
             roles: components["schemas"]["RoleView"][];
             /** Member Actions */
-            member_actions: ("account.manage" | "account.read" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.discard" | "app.exec" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.impersonate" | "node.manage_secrets" | "node.read" | "node.read_files" | "node.read_logs" | "payload.decode" | "payload.encode" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
+            member_actions: ("account.manage" | "account.read" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.discard" | "app.exec" | "app.move" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "backup.create" | "backup.manage" | "backup.manage_targets" | "backup.read" | "backup.restore" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.attach_resources" | "node.impersonate" | "node.manage_secrets" | "node.read" | "node.read_files" | "node.read_logs" | "node.store_backups" | "payload.decode" | "payload.encode" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "resource.bind" | "resource.configure" | "resource.create" | "resource.delete" | "resource.read" | "resource.rotate" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "service.call" | "service.expose" | "service.read" | "service.register" | "service.register_private" | "service.renew" | "service_config.read" | "service_config.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
             /** Permissions */
             permissions: components["schemas"]["PermissionView"][];
         };
@@ -13909,9 +16012,9 @@ export interface components {
              *       "logs.read"
              *     ]
              */
-            project_actions: ("account.manage" | "account.read" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.discard" | "app.exec" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.impersonate" | "node.manage_secrets" | "node.read" | "node.read_files" | "node.read_logs" | "payload.decode" | "payload.encode" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
+            project_actions: ("account.manage" | "account.read" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.discard" | "app.exec" | "app.move" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "backup.create" | "backup.manage" | "backup.manage_targets" | "backup.read" | "backup.restore" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.attach_resources" | "node.impersonate" | "node.manage_secrets" | "node.read" | "node.read_files" | "node.read_logs" | "node.store_backups" | "payload.decode" | "payload.encode" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "resource.bind" | "resource.configure" | "resource.create" | "resource.delete" | "resource.read" | "resource.rotate" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "service.call" | "service.expose" | "service.read" | "service.register" | "service.register_private" | "service.renew" | "service_config.read" | "service_config.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
             /** All Projects Actions */
-            all_projects_actions: ("account.manage" | "account.read" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.discard" | "app.exec" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.impersonate" | "node.manage_secrets" | "node.read" | "node.read_files" | "node.read_logs" | "payload.decode" | "payload.encode" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
+            all_projects_actions: ("account.manage" | "account.read" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.discard" | "app.exec" | "app.move" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "backup.create" | "backup.manage" | "backup.manage_targets" | "backup.read" | "backup.restore" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.attach_resources" | "node.impersonate" | "node.manage_secrets" | "node.read" | "node.read_files" | "node.read_logs" | "node.store_backups" | "payload.decode" | "payload.encode" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "resource.bind" | "resource.configure" | "resource.create" | "resource.delete" | "resource.read" | "resource.rotate" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "service.call" | "service.expose" | "service.read" | "service.register" | "service.register_private" | "service.renew" | "service_config.read" | "service_config.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
         };
         /**
          * RollbackBody
@@ -14251,6 +16354,48 @@ export interface components {
             policy?: ("default" | "first-fit" | "bin-pack" | "round-robin" | "least-loaded" | "weighted" | "geographic" | "random" | "performance" | "cost" | "energy") | null;
         };
         /**
+         * ScheduleSettings
+         * @description When and where an application is backed up.
+         */
+        ScheduleSettings: {
+            /**
+             * Enabled
+             * @default true
+             */
+            enabled?: boolean;
+            /**
+             * Every Hours
+             * @default 24
+             */
+            every_hours?: number;
+            /**
+             * At
+             * @description The time of day in UTC from which the intervals are counted.
+             * @default 02:00
+             */
+            at?: string;
+            /**
+             * Target
+             * @default local
+             * @example offsite
+             */
+            target?: string;
+            /**
+             * Stop
+             * @description As in a request for a backup.
+             */
+            stop?: boolean | null;
+            /**
+             * @default {
+             *       "last": 3,
+             *       "daily": 7,
+             *       "weekly": 4,
+             *       "monthly": 0
+             *     }
+             */
+            retention?: components["schemas"]["RetentionInput"];
+        };
+        /**
          * SchedulerStatus
          * @description The node's placement policy.
          *
@@ -14354,12 +16499,316 @@ export interface components {
             ejection: components["schemas"]["OutlierDetection"] | null;
         };
         /**
+         * ServiceCallResult
+         * @description A service's HTTP response. A body that is not UTF-8 is encoded as Base64.
+         */
+        ServiceCallResult: {
+            /**
+             * Status
+             * @example 200
+             */
+            status: number;
+            /** Headers */
+            headers: {
+                [key: string]: string;
+            };
+            /** Body */
+            body: string;
+            /**
+             * Encoding
+             * @enum {string}
+             */
+            encoding: "text" | "base64";
+        };
+        /**
          * ServiceCatalog
          * @description List of backing services.
          */
         ServiceCatalog: {
             /** Services */
             services: components["schemas"]["CatalogService"][];
+        };
+        /**
+         * ServiceConfig
+         * @description One version of a service's configuration. Version 0 is the empty one that every service starts with.
+         */
+        ServiceConfig: {
+            /**
+             * Version
+             * @default 0
+             */
+            version: number;
+            /**
+             * Values
+             * @default {}
+             */
+            values: {
+                [key: string]: components["schemas"]["JsonValue"];
+            };
+            /**
+             * Actor
+             * @default
+             */
+            actor: string;
+            /** Created At */
+            created_at: string | null;
+        };
+        /**
+         * ServiceConfigList
+         * @description The kept versions of a service's configuration, newest first.
+         */
+        ServiceConfigList: {
+            /** Versions */
+            versions: components["schemas"]["ServiceConfig"][];
+        };
+        /**
+         * ServiceConfigUpdate
+         * @description A new configuration. With `expected_version`, it is refused unless that is the newest version.
+         */
+        ServiceConfigUpdate: {
+            /**
+             * Values
+             * @example {
+             *       "batch_size": 16
+             *     }
+             */
+            values: {
+                [key: string]: components["schemas"]["JsonValueInput"];
+            };
+            /** Expected Version */
+            expected_version?: number | null;
+        };
+        /**
+         * ServiceEndpoint
+         * @description A server behind a service. `address` is a URL, or the name of a component's instance.
+         */
+        ServiceEndpoint: {
+            /**
+             * Address
+             * @example https://billing.example.com
+             */
+            address: string;
+            /**
+             * Health
+             * @enum {string}
+             */
+            health: "healthy" | "unhealthy" | "ejected" | "unknown";
+            /**
+             * Message
+             * @default
+             */
+            message: string;
+        };
+        /**
+         * ServiceEntry
+         * @description A service as it is listed.
+         *
+         *     Attributes:
+         *         type: The kind of a component, the type of a resource, or the label of an external service.
+         *         source: The application or the resource behind it.
+         *         unmet_dependencies: The dependencies that are missing or have no healthy endpoint.
+         *         call_problem: Why it cannot be called through the gateway; empty if it can.
+         *         is_exposed: It has a key for direct calls.
+         *         direct_url: Where the holders of that key call it. Null while the gateway cannot open its port.
+         *         config_version: The newest version of its configuration; 0 if it has none.
+         *         spec: The registration of an external service.
+         *         is_configured: The configuration file declares it, so the API cannot change it.
+         */
+        ServiceEntry: {
+            /**
+             * Name
+             * @example shop.web
+             */
+            name: string;
+            /** Project */
+            project: string;
+            /**
+             * Kind
+             * @enum {string}
+             */
+            kind: "component" | "resource" | "external";
+            /** Type */
+            type: string;
+            /**
+             * Status
+             * @enum {string}
+             */
+            status: "healthy" | "degraded" | "unhealthy" | "unknown" | "stopped" | "expired";
+            /**
+             * Source
+             * @default
+             */
+            source: string;
+            /**
+             * Endpoints
+             * @default []
+             */
+            endpoints: components["schemas"]["ServiceEndpoint"][];
+            /**
+             * Dependencies
+             * @default []
+             */
+            dependencies: string[];
+            /**
+             * Unmet Dependencies
+             * @default []
+             */
+            unmet_dependencies: string[];
+            /**
+             * Call Problem
+             * @default
+             */
+            call_problem: string;
+            /**
+             * Is Exposed
+             * @default false
+             */
+            is_exposed: boolean;
+            /** Direct Url */
+            direct_url: string | null;
+            /**
+             * Config Version
+             * @default 0
+             */
+            config_version: number;
+            spec: components["schemas"]["ServiceSpec"] | null;
+            /**
+             * Is Configured
+             * @default false
+             */
+            is_configured: boolean;
+            /** Expires At */
+            expires_at: string | null;
+        };
+        /**
+         * ServiceKey
+         * @description Where to call a service directly, and the value of the header `X-IARNet-Key`, which is shown only once.
+         */
+        ServiceKey: {
+            /**
+             * Url
+             * @example http://127.0.0.1:8090/default/billing/
+             */
+            url: string;
+            /** Key */
+            key: string;
+        };
+        /**
+         * ServiceList
+         * @description Services, ordered by project and name.
+         */
+        ServiceList: {
+            /** Services */
+            services: components["schemas"]["ServiceEntry"][];
+        };
+        /**
+         * ServiceSpec
+         * @description An external service as the API registers it. With `ttl_s`, it gets calls for that long after each renewal.
+         */
+        ServiceSpec: {
+            /**
+             * Type
+             * @default http
+             * @example ai-model
+             */
+            type: string;
+            /**
+             * Endpoints
+             * @example [
+             *       "https://billing.example.com"
+             *     ]
+             */
+            endpoints: string[];
+            /**
+             * Health Check
+             * @example /health
+             */
+            health_check: string | null;
+            /**
+             * Health Interval S
+             * @default 5
+             */
+            health_interval_s: number;
+            /**
+             * Timeout S
+             * @default 30
+             */
+            timeout_s: number;
+            /**
+             * @default {
+             *       "max_requests": 1024,
+             *       "failures": 5,
+             *       "open_s": 10
+             *     }
+             */
+            circuit_breaker: components["schemas"]["CircuitBreaker"];
+            /**
+             * Dependencies
+             * @default []
+             */
+            dependencies: string[];
+            /** @default {} */
+            resources: components["schemas"]["DeclaredResources"];
+            /** Ttl S */
+            ttl_s: number | null;
+        };
+        /**
+         * Setting
+         * @description A typed parameter of a resource type. Without a `default`, it is required.
+         *
+         *     A `size` is text such as `512Mi`, and `cores` is text such as `0.5` or `250m`. `pattern` is a regular expression
+         *     that must match the whole value. An `immutable` setting cannot change after the resource has been created.
+         */
+        Setting: {
+            /**
+             * Type
+             * @default string
+             * @enum {string}
+             */
+            type: "string" | "integer" | "boolean" | "size" | "cores";
+            /**
+             * Description
+             * @default
+             */
+            description: string;
+            /** Default */
+            default: boolean | number | string | null;
+            /**
+             * Choices
+             * @default []
+             */
+            choices: (boolean | number | string)[];
+            /** Pattern */
+            pattern: string | null;
+            /** Minimum */
+            minimum: number | null;
+            /** Maximum */
+            maximum: number | null;
+            /**
+             * Immutable
+             * @default false
+             */
+            immutable: boolean;
+        };
+        /**
+         * SharedMount
+         * @description The volume `key` of the resource `resource`, which a binding mounts at `path` in another application.
+         */
+        SharedMount: {
+            /**
+             * Resource
+             * @example shop
+             */
+            resource: string;
+            /** Key */
+            key: string;
+            /** Path */
+            path: string;
+            /**
+             * Read Only
+             * @default false
+             */
+            read_only: boolean;
         };
         /**
          * SignInMethods
@@ -14671,6 +17120,20 @@ export interface components {
              *     ]
              */
             outdated_apps: string[];
+        };
+        /**
+         * StoredStream
+         * @description A file in a restic snapshot. `restic dump SNAPSHOT /PATH` prints it.
+         */
+        StoredStream: {
+            /** Snapshot */
+            snapshot: string;
+            /** Path */
+            path: string;
+            /** Size Bytes */
+            size_bytes: number;
+            /** Sha256 */
+            sha256: string;
         };
         /**
          * Task
@@ -15498,7 +17961,7 @@ export interface components {
              * Actions
              * @default []
              */
-            actions: ("account.manage" | "account.read" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.discard" | "app.exec" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.impersonate" | "node.manage_secrets" | "node.read" | "node.read_files" | "node.read_logs" | "payload.decode" | "payload.encode" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
+            actions: ("account.manage" | "account.read" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.discard" | "app.exec" | "app.move" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "backup.create" | "backup.manage" | "backup.manage_targets" | "backup.read" | "backup.restore" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.attach_resources" | "node.impersonate" | "node.manage_secrets" | "node.read" | "node.read_files" | "node.read_logs" | "node.store_backups" | "payload.decode" | "payload.encode" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "resource.bind" | "resource.configure" | "resource.create" | "resource.delete" | "resource.read" | "resource.rotate" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "service.call" | "service.expose" | "service.read" | "service.register" | "service.register_private" | "service.renew" | "service_config.read" | "service_config.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
         };
         /**
          * Topology
@@ -15588,6 +18051,24 @@ export interface components {
              * @default
              */
             message: string;
+        };
+        /**
+         * UpdateResourceBody
+         * @description The settings to change. Without any, the resource is deployed again with its current ones.
+         * @example {
+         *       "config": {
+         *         "memory": "2Gi"
+         *       }
+         *     }
+         */
+        UpdateResourceBody: {
+            /**
+             * Config
+             * @default {}
+             */
+            config?: {
+                [key: string]: boolean | number | string;
+            };
         };
         /**
          * Usage
@@ -15881,6 +18362,18 @@ export interface components {
             key: string | null;
         };
         /**
+         * VolumeChecksum
+         * @description The checksum of volumes, with the number and the total length of their regular files.
+         */
+        VolumeChecksum: {
+            /** Sha256 */
+            sha256: string;
+            /** Files */
+            files: number;
+            /** Size Bytes */
+            size_bytes: number;
+        };
+        /**
          * VolumeList
          * @description List of volumes.
          */
@@ -16160,6 +18653,83 @@ export interface components {
             weight?: number;
         };
         /**
+         * CircuitBreaker
+         * @description When the gateway refuses calls instead of passing them on.
+         *
+         *     Calls beyond `max_requests` at a time fail at once. After `failures` consecutive timeouts, failed connections or
+         *     responses with 502, 503 or 504, an endpoint gets no calls for `open_s` seconds.
+         */
+        CircuitBreakerInput: {
+            /**
+             * Max Requests
+             * @default 1024
+             */
+            max_requests?: number;
+            /**
+             * Failures
+             * @default 5
+             */
+            failures?: number;
+            /**
+             * Open S
+             * @default 10
+             */
+            open_s?: number;
+        };
+        /**
+         * DeclaredResources
+         * @description What an external service says that it uses. It is listed with the service, and reserves nothing.
+         */
+        DeclaredResourcesInput: {
+            /**
+             * Cpu
+             * @example 2
+             */
+            cpu?: string | null;
+            /**
+             * Memory
+             * @example 4Gi
+             */
+            memory?: string | null;
+            /**
+             * Gpu
+             * @example 1
+             */
+            gpu?: string | null;
+            /**
+             * Storage
+             * @example 100Gi
+             */
+            storage?: string | null;
+        };
+        JsonValueInput: unknown;
+        /**
+         * Retention
+         * @description Which scheduled backups to keep: the newest `last`, and the newest of each of the latest periods with one.
+         */
+        RetentionInput: {
+            /**
+             * Last
+             * @default 3
+             */
+            last?: number;
+            /**
+             * Daily
+             * @default 7
+             */
+            daily?: number;
+            /**
+             * Weekly
+             * @default 4
+             */
+            weekly?: number;
+            /**
+             * Monthly
+             * @default 0
+             */
+            monthly?: number;
+        };
+        /**
          * ProviderRegistration
          * @description Connection details of a provider. It is stored with the names of secrets, never with their values.
          *
@@ -16339,7 +18909,7 @@ export interface components {
              * Actions
              * @default []
              */
-            actions?: ("account.manage" | "account.read" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.discard" | "app.exec" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.impersonate" | "node.manage_secrets" | "node.read" | "node.read_files" | "node.read_logs" | "payload.decode" | "payload.encode" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
+            actions?: ("account.manage" | "account.read" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.discard" | "app.exec" | "app.move" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "backup.create" | "backup.manage" | "backup.manage_targets" | "backup.read" | "backup.restore" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.attach_resources" | "node.impersonate" | "node.manage_secrets" | "node.read" | "node.read_files" | "node.read_logs" | "node.store_backups" | "payload.decode" | "payload.encode" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "resource.bind" | "resource.configure" | "resource.create" | "resource.delete" | "resource.read" | "resource.rotate" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "service.call" | "service.expose" | "service.read" | "service.register" | "service.register_private" | "service.renew" | "service_config.read" | "service_config.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
         };
         /**
          * PlacementConstraints
@@ -20055,6 +22625,989 @@ export interface operations {
             };
         };
     };
+    listServices: {
+        parameters: {
+            query?: {
+                kind?: "component" | "resource" | "external";
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ServiceList"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    registerService: {
+        parameters: {
+            query?: {
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["RegisterServiceBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ServiceEntry"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    callService: {
+        parameters: {
+            query?: {
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["CallServiceBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ServiceCallResult"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    getService: {
+        parameters: {
+            query?: {
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
+            };
+            header?: never;
+            path: {
+                service: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ServiceEntry"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    deregisterService: {
+        parameters: {
+            query?: {
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
+            };
+            header?: never;
+            path: {
+                service: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    renewService: {
+        parameters: {
+            query?: {
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
+            };
+            header?: never;
+            path: {
+                service: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ServiceEntry"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    exposeService: {
+        parameters: {
+            query?: {
+                /** @description Replace the key that the service has. */
+                rotate?: boolean;
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
+            };
+            header?: never;
+            path: {
+                service: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ServiceKey"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    unexposeService: {
+        parameters: {
+            query?: {
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
+            };
+            header?: never;
+            path: {
+                service: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    getServiceConfig: {
+        parameters: {
+            query?: {
+                version?: number;
+                follow?: boolean;
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
+            };
+            header?: {
+                "last-event-id"?: string;
+            };
+            path: {
+                service: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Server-sent events: config. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ServiceConfig"];
+                    "text/event-stream": unknown;
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    setServiceConfig: {
+        parameters: {
+            query?: {
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
+            };
+            header?: never;
+            path: {
+                service: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["ServiceConfigUpdate"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ServiceConfig"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    listServiceConfigs: {
+        parameters: {
+            query?: {
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
+            };
+            header?: never;
+            path: {
+                service: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ServiceConfigList"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    listResourceTypes: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ResourceTypeList"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    listManagedResources: {
+        parameters: {
+            query?: {
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ManagedResourceList"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    createManagedResource: {
+        parameters: {
+            query?: {
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["CreateResourceBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            202: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ResourceAccepted"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    getManagedResource: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                resource: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ManagedResourceView"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    deleteManagedResource: {
+        parameters: {
+            query?: {
+                /** @description False deletes its volumes, which needs `volume.delete`. */
+                keep_data?: boolean;
+            };
+            header?: never;
+            path: {
+                resource: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            202: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ResourceAccepted"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    updateManagedResource: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                resource: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["UpdateResourceBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            202: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ResourceAccepted"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    listBackups: {
+        parameters: {
+            query?: {
+                app?: string;
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["BackupList"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    createBackup: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["BackupOptions"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            202: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["BackupRunAccepted"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    getBackup: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                backup_id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Backup"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    deleteBackup: {
+        parameters: {
+            query?: {
+                /** @description Leave the data in the target, for one that is lost. */
+                record_only?: boolean;
+            };
+            header?: never;
+            path: {
+                backup_id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            202: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Backup"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    verifyBackup: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                backup_id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            202: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["BackupRunAccepted"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    restoreBackup: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                backup_id: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["RestoreOptions"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            202: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["BackupRunAccepted"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    listRestores: {
+        parameters: {
+            query?: {
+                backup?: string;
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["RestoreList"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    listBackupSchedules: {
+        parameters: {
+            query?: {
+                app?: string;
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["BackupScheduleList"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    setBackupSchedule: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                app: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["ScheduleSettings"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["BackupScheduleView"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    listBackupTargets: {
+        parameters: {
+            query?: {
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["BackupTargetList"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    addBackupTarget: {
+        parameters: {
+            query?: {
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["NewBackupTarget"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            201: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["BackupTarget"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    removeBackupTarget: {
+        parameters: {
+            query?: {
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
+            };
+            header?: never;
+            path: {
+                target: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    revealBackupTargetKey: {
+        parameters: {
+            query?: {
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
+            };
+            header?: never;
+            path: {
+                target: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["BackupTargetKey"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
     listCatalogServices: {
         parameters: {
             query?: never;
@@ -20139,6 +23692,357 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["ExportedDraft"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    listMoves: {
+        parameters: {
+            query?: {
+                app?: string;
+                limit?: number;
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["MoveList"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    startMove: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["MoveBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            202: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["MoveAccepted"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    planMove: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["MoveBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["MovePlan"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    getMove: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                app: string;
+                move_id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Move"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    cancelMove: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                app: string;
+                move_id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            202: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Move"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    confirmMove: {
+        parameters: {
+            query?: {
+                force?: boolean;
+            };
+            header?: never;
+            path: {
+                app: string;
+                move_id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Move"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    listAppBindings: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                app: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ResourceBindingList"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    bindResource: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                app: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["BindingOptions"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            202: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["RunAccepted"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    unbindResource: {
+        parameters: {
+            query?: {
+                /** @description Confirm that a replaced component runs again, with its old data. */
+                restore_replaced?: boolean;
+            };
+            header?: never;
+            path: {
+                app: string;
+                /** @description The name of the resource. */
+                bound: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            202: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["RunAccepted"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    listResourceBindings: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                resource: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ResourceBindingList"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    rotateResourceCredentials: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                resource: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            202: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["RunAccepted"];
                 };
             };
             default: {
@@ -20480,6 +24384,99 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["ComputeResource"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    cordonProvider: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                provider_id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ProviderState"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    uncordonProvider: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                provider_id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ProviderState"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    planDrain: {
+        parameters: {
+            query?: {
+                /** @description The target of all moves. By default, placement chooses. */
+                to?: string;
+            };
+            header?: never;
+            path: {
+                provider_id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["DrainPlan"];
                 };
             };
             default: {

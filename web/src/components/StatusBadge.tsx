@@ -40,6 +40,15 @@ const TONES = {
   unknown: "neutral",
   "in-use": "success",
   orphaned: "warning",
+  ready: "success",
+  restoring: "progress",
+  expired: "warning",
+  ejected: "warning",
+  corrupt: "danger",
+  copying: "progress",
+  unbinding: "progress",
+  cordoned: "warning",
+  "awaiting-confirmation": "warning",
 } as const;
 
 const DOT_COLORS: Record<Tone, string> = {
@@ -51,7 +60,7 @@ const DOT_COLORS: Record<Tone, string> = {
   info: "bg-info",
 };
 
-/** A state of an application, component, deployment, instance, provider, peer or volume. */
+/** A state of an application, component, deployment, instance, provider, peer, volume, resource, service, backup or move. */
 export type Status = keyof typeof TONES;
 
 /** Return the color in which a state is shown. */

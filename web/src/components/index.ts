@@ -12,6 +12,7 @@ export * from "./Page";
 export * from "./Problem";
 export * from "./Project";
 export * from "./RelativeTime";
+export * from "./RunNotices";
 export * from "./SidePanel";
 export * from "./States";
 export * from "./StatusBadge";

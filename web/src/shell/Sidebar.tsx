@@ -47,7 +47,7 @@ export function Sidebar({ onSearch, onNavigate }: { onSearch: () => void; onNavi
             to={to}
             end={to === "/"}
             onClick={onNavigate}
-            className="flex h-10 items-center gap-2.5 rounded-md px-2 font-medium text-muted hover:bg-subtle hover:text-fg aria-[current=page]:bg-accent-soft aria-[current=page]:text-accent lg:h-8"
+            className="flex h-10 shrink-0 items-center gap-2.5 rounded-md px-2 font-medium text-muted hover:bg-subtle hover:text-fg aria-[current=page]:bg-accent-soft aria-[current=page]:text-accent lg:h-8"
           >
             <Icon className="size-4" />
             {t(`nav.${name}`)}

@@ -1,8 +1,11 @@
 import {
   Activity,
+  Archive,
+  ArrowRightLeft,
   Boxes,
   Coins,
   Cpu,
+  Database,
   FileClock,
   FolderClosed,
   FolderGit2,
@@ -14,6 +17,7 @@ import {
   Server,
   ShieldCheck,
   Split,
+  Waypoints,
 } from "lucide-react";
 
 /** The top-level pages, in the order of the sidebar. */
@@ -21,6 +25,10 @@ export const NAVIGATION = [
   { name: "overview", to: "/", icon: LayoutDashboard },
   { name: "apps", to: "/apps", icon: Boxes },
   { name: "import", to: "/import", icon: FolderGit2 },
+  { name: "resources", to: "/resources", icon: Database },
+  { name: "services", to: "/services", icon: Waypoints },
+  { name: "backups", to: "/backups", icon: Archive },
+  { name: "moves", to: "/moves", icon: ArrowRightLeft },
   { name: "tasks", to: "/tasks", icon: ListChecks },
   { name: "gpus", to: "/gpus", icon: Gpu },
   { name: "scheduling", to: "/scheduling", icon: Split },

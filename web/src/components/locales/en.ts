@@ -1,6 +1,7 @@
 export const en = {
   cancel: "Cancel",
   close: "Close",
+  dismiss: "Dismiss",
   copy: "Copy",
   copied: "Copied",
   copyFailed: "The browser denied access to the clipboard.",
@@ -55,5 +56,14 @@ export const en = {
     unknown: "Unknown",
     "in-use": "In use",
     orphaned: "Orphaned",
+    ready: "Ready",
+    restoring: "Restoring",
+    expired: "Expired",
+    ejected: "Ejected",
+    corrupt: "Corrupt",
+    copying: "Copying",
+    unbinding: "Unbinding",
+    cordoned: "Cordoned",
+    "awaiting-confirmation": "Awaiting confirmation",
   },
 };

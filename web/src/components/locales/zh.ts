@@ -4,6 +4,7 @@ import type { en } from "./en";
 export const zh: Translation<typeof en> = {
   cancel: "取消",
   close: "关闭",
+  dismiss: "知道了",
   copy: "复制",
   copied: "已复制",
   copyFailed: "浏览器拒绝访问剪贴板。",
@@ -58,5 +59,14 @@ export const zh: Translation<typeof en> = {
     unknown: "未知",
     "in-use": "使用中",
     orphaned: "无归属",
+    ready: "就绪",
+    restoring: "恢复中",
+    expired: "已过期",
+    ejected: "已熔断",
+    corrupt: "已损坏",
+    copying: "复制中",
+    unbinding: "解绑中",
+    cordoned: "已封锁",
+    "awaiting-confirmation": "待确认",
   },
 };

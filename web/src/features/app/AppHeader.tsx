@@ -14,7 +14,7 @@ import {
 import { formatCommit } from "@/lib/format";
 import { ActionDialog } from "./ActionDialog";
 import { DetailsDialog } from "./DetailsDialog";
-import { type Action, isActive, isChanging, PERMISSIONS } from "./lifecycle";
+import { type Action, isActive, isChanging, isResource, PERMISSIONS } from "./lifecycle";
 import { useT } from "./locales";
 import type { App } from "./queries";
 import { ScaleDialog } from "./ScaleDialog";
@@ -32,7 +32,7 @@ export function AppHeader({ app }: { app: App }) {
           <ProjectBadge project={app.project} />
         </>
       }
-      description={<Summary app={app} />}
+      description={!isResource(app) && <Summary app={app} />}
       actions={<Actions app={app} />}
     />
   );
@@ -79,34 +79,36 @@ function Actions({ app }: { app: App }) {
     <>
       {active && button("restart", RotateCw)}
       {active ? button("stop", Square) : app.revision > 0 && button("start", Play)}
-      {button("deploy", Rocket)}
-      <Can action="app.configure">
-        <DropdownMenu
-          trigger={
-            <Button aria-label={t("moreActions")} className="w-8 px-0">
-              <Ellipsis />
-            </Button>
-          }
-        >
-          <Can action="app.operate">
-            <MenuItem disabled={busy || !active || scalable.length === 0} onSelect={() => setDialog("scale")}>
-              <Layers />
-              {t("scale.label")}
+      {!isResource(app) && button("deploy", Rocket)}
+      {!isResource(app) && (
+        <Can action="app.configure">
+          <DropdownMenu
+            trigger={
+              <Button aria-label={t("moreActions")} className="w-8 px-0">
+                <Ellipsis />
+              </Button>
+            }
+          >
+            <Can action="app.operate">
+              <MenuItem disabled={busy || !active || scalable.length === 0} onSelect={() => setDialog("scale")}>
+                <Layers />
+                {t("scale.label")}
+              </MenuItem>
+            </Can>
+            <MenuItem onSelect={() => setDialog("edit")}>
+              <Pencil />
+              {t("edit.label")}
             </MenuItem>
-          </Can>
-          <MenuItem onSelect={() => setDialog("edit")}>
-            <Pencil />
-            {t("edit.label")}
-          </MenuItem>
-          <Can action="app.delete">
-            <MenuSeparator />
-            <MenuItem destructive disabled={busy} onSelect={() => setDialog("delete")}>
-              <Trash2 />
-              {t("action.delete.label")}
-            </MenuItem>
-          </Can>
-        </DropdownMenu>
-      </Can>
+            <Can action="app.delete">
+              <MenuSeparator />
+              <MenuItem destructive disabled={busy} onSelect={() => setDialog("delete")}>
+                <Trash2 />
+                {t("action.delete.label")}
+              </MenuItem>
+            </Can>
+          </DropdownMenu>
+        </Can>
+      )}
       {dialog === "scale" && <ScaleDialog app={app.name} components={scalable} onClose={close} />}
       {dialog === "edit" && <DetailsDialog app={app} onClose={close} />}
       {dialog && dialog !== "scale" && dialog !== "edit" && (

@@ -10,6 +10,7 @@ import { ErrorState, LoadingState, NavTab, NavTabs, Page, PageHeader } from "@/c
 import { ForbiddenPage } from "@/shell/ErrorPages";
 import { AppHeader } from "./AppHeader";
 import { DeploymentBanner } from "./DeploymentBanner";
+import { isResource } from "./lifecycle";
 import { useT } from "./locales";
 import { type App, appQuery } from "./queries";
 
@@ -19,6 +20,7 @@ const TABS = [
   "metrics",
   "events",
   "variables",
+  "bindings",
   "domains",
   "firewall",
   "volumes",
@@ -27,6 +29,7 @@ const TABS = [
   "code",
   "terminal",
 ] as const;
+const SOURCE_TABS: readonly string[] = ["bindings", "revisions", "orchestration", "code"];
 
 /** Show an application's header and tabs. The tabs get the application from `useApp`. */
 export default function AppLayout() {
@@ -40,16 +43,20 @@ export default function AppLayout() {
   const app = query.error && toProblem(query.error).status === 404 ? undefined : query.data;
   // A deployment can be shown before it has created its application, and after it has deleted it.
   const deploymentOnly = useMatch("/apps/:app/deployments/:id") && query.error && toProblem(query.error).status === 404;
+  const parent = app && isResource(app) ? { to: `/resources/${name}`, label: t("resource", { name }) } : undefined;
   return (
     <Page key={name}>
-      <Link to="/apps" className="-mb-3 -ml-1 inline-flex w-fit items-center gap-0.5 text-xs text-muted hover:text-fg">
+      <Link
+        to={parent?.to ?? "/apps"}
+        className="-mb-3 -ml-1 inline-flex w-fit items-center gap-0.5 text-xs text-muted hover:text-fg"
+      >
         <ChevronLeft className="size-3.5" />
-        {t("applications")}
+        {parent?.label ?? t("applications")}
       </Link>
       {app ? (
         <ProjectScope project={app.project}>
           <AppHeader app={app} />
-          <TabBar name={name} />
+          <TabBar app={app} />
           <DeploymentBanner app={app} />
           <TabGuard app={app} />
         </ProjectScope>
@@ -75,7 +82,8 @@ function TabGuard({ app }: { app: App }) {
   return !action || can(action) ? <Outlet context={app} /> : <ForbiddenPage action={action} />;
 }
 
-function TabBar({ name }: { name: string }) {
+function TabBar({ app }: { app: App }) {
+  const { name } = app;
   const t = useT();
   const bar = useRef<HTMLElement>(null);
   const { pathname } = useLocation();
@@ -95,7 +103,7 @@ function TabBar({ name }: { name: string }) {
       <NavTab end to={`/apps/${name}`}>
         {t("tab.overview")}
       </NavTab>
-      {TABS.map((tab) => (
+      {TABS.filter((tab) => !(isResource(app) && SOURCE_TABS.includes(tab))).map((tab) => (
         <NavTab key={tab} to={`/apps/${name}/${tab}`}>
           {t(`tab.${tab}`)}
         </NavTab>

@@ -1,4 +1,4 @@
-import { Layers, RotateCw, ScrollText } from "lucide-react";
+import { ArrowRightLeft, Layers, RotateCw, ScrollText } from "lucide-react";
 import { useState } from "react";
 import { Link } from "react-router";
 import { Can } from "@/access";
@@ -7,7 +7,7 @@ import { Button, Card, CardHeader, ExternalLink, IconButton, StatusBadge, Table,
 import { KindIcon } from "@/components/graph";
 import { formatBytes, formatCores } from "@/lib/format";
 import { ActionDialog } from "./ActionDialog";
-import { isActive, isChanging } from "./lifecycle";
+import { isActive, isChanging, isResource } from "./lifecycle";
 import { useT } from "./locales";
 import type { App } from "./queries";
 import { ScaleDialog } from "./ScaleDialog";
@@ -115,15 +115,26 @@ function ComponentRow({
               <ScrollText />
             </Link>
           </IconButton>
+          {!locked && (
+            <Can action="app.move">
+              <IconButton asChild size="sm" label={t("overview.moveOf", { name })}>
+                <Link to={`/moves?start=${app.name}&component=${name}`}>
+                  <ArrowRightLeft />
+                </Link>
+              </IconButton>
+            </Can>
+          )}
           <Can action="app.operate">
-            <IconButton
-              size="sm"
-              label={t("overview.scaleOf", { name })}
-              disabled={locked}
-              onClick={() => onAction("scale")}
-            >
-              <Layers />
-            </IconButton>
+            {!isResource(app) && (
+              <IconButton
+                size="sm"
+                label={t("overview.scaleOf", { name })}
+                disabled={locked}
+                onClick={() => onAction("scale")}
+              >
+                <Layers />
+              </IconButton>
+            )}
             <IconButton
               size="sm"
               label={t("overview.restartOf", { name })}

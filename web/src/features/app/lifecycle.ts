@@ -52,3 +52,8 @@ export function getFailedDeployment({ deployment }: Pick<App, "deployment">) {
 export function listProviders(component: { instances: readonly { provider_id: string }[] }): string[] {
   return [...new Set(component.instances.map((instance) => instance.provider_id))];
 }
+
+/** Return whether an application runs a managed resource, which alone changes its source, size and existence. */
+export function isResource(app: Pick<App, "name" | "git">): boolean {
+  return app.git.url === `resource:${app.name}`;
+}

@@ -1,8 +1,8 @@
 import { useQueryClient } from "@tanstack/react-query";
 import { api, unwrap } from "@/api/client";
+import { waitForRun } from "@/api/runs";
 import { ConfirmDialog, toast } from "@/components";
 import { useT } from "./locales";
-import { waitForRun } from "./runs";
 
 interface DiscardDialogProps {
   app: string;

@@ -4,13 +4,13 @@ import { useEffect, useState } from "react";
 import { useSearchParams } from "react-router";
 import { api, unwrap } from "@/api/client";
 import { CONNECTION_FAILED, toProblem } from "@/api/errors";
+import { waitForRun } from "@/api/runs";
 import { Button, Card, CopyCliCommand, Field, Input, PageHeader, Problem, ProjectField } from "@/components";
 import { isValidName } from "../orchestration/changes";
 import { CredentialField } from "./CredentialField";
 import { useT } from "./locales";
 import { RefField } from "./RefField";
 import { deriveName, getAuthority } from "./repository";
-import { waitForRun } from "./runs";
 import { Steps } from "./Steps";
 import { UnfinishedImports } from "./UnfinishedImports";
 

@@ -4,8 +4,8 @@ import { Can } from "@/access";
 import { Button, CopyCliCommand, EmptyState, SearchInput, SegmentedControl } from "@/components";
 import { useQueryParam } from "@/lib/hooks";
 import { useT } from "./locales";
-import { type Provider, useRefresh } from "./queries";
 import { type ProviderActions, ProviderTable } from "./ProviderTable";
+import { type Provider, useRefresh } from "./queries";
 import { filterProviders } from "./summary";
 
 interface ProviderListProps extends ProviderActions {

@@ -19,8 +19,9 @@ import { ProviderUsageChart } from "@/components/chart";
 import { formatDuration } from "@/lib/format";
 import { AmountMeter } from "./AmountMeter";
 import { useT } from "./locales";
-import { describeProblem, isConfigured, type Provider, selectProvider, useRefresh } from "./queries";
+import { CordonBadge, MaintenanceSection } from "./Maintenance";
 import type { ProviderActions } from "./ProviderTable";
+import { describeProblem, isConfigured, type Provider, selectProvider, useRefresh } from "./queries";
 import { WorkloadList } from "./WorkloadList";
 
 interface ProviderPanelProps extends Omit<ProviderActions, "onOpen"> {
@@ -67,7 +68,12 @@ export function ProviderPanel({ provider, onClose, onEdit, onDelete }: ProviderP
   return (
     <SidePanel
       title={provider.name}
-      badge={<StatusBadge status={provider.status} />}
+      badge={
+        <>
+          <StatusBadge status={provider.status} />
+          <CordonBadge id={id} />
+        </>
+      }
       actions={actions}
       onClose={onClose}
     >
@@ -94,6 +100,7 @@ export function ProviderPanel({ provider, onClose, onEdit, onDelete }: ProviderP
       <PanelSection title={t("panel.workloads")}>
         <WorkloadList providerIds={[id]} />
       </PanelSection>
+      <MaintenanceSection id={id} />
       <PanelSection title={t("panel.history")}>
         <ProviderUsageChart providerId={id} />
       </PanelSection>

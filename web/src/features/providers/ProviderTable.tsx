@@ -17,6 +17,7 @@ import {
 } from "@/components";
 import { AmountMeter } from "./AmountMeter";
 import { useT } from "./locales";
+import { CordonBadge } from "./Maintenance";
 import { isConfigured, type Provider, useRefresh } from "./queries";
 
 /** What the user can do with one provider. */
@@ -88,7 +89,12 @@ function ProviderRow({ provider, checked, onCheck, onOpen, onEdit, onDelete }: P
   const refresh = useRefresh();
   const { id, name } = provider;
   const type = <Badge>{t(`types.${provider.type}`)}</Badge>;
-  const status = <StatusBadge status={provider.status} />;
+  const status = (
+    <span className="flex flex-wrap gap-1">
+      <StatusBadge status={provider.status} />
+      <CordonBadge id={id} />
+    </span>
+  );
   const menuButton = (
     <Button variant="ghost" size="sm" className="w-7 px-0" aria-label={t("table.actionsFor", { name })}>
       {refresh.isPending ? <Spinner /> : <Ellipsis />}

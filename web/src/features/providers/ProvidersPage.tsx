@@ -9,9 +9,9 @@ import { AddProviderDialog } from "./AddProviderDialog";
 import { DeleteProvidersDialog } from "./DeleteProvidersDialog";
 import { EditProviderDialog } from "./EditProviderDialog";
 import { useT } from "./locales";
-import { type Provider, providersQuery } from "./queries";
 import { ProviderList } from "./ProviderList";
 import { ProviderPanel } from "./ProviderPanel";
+import { type Provider, providersQuery } from "./queries";
 import { formatAmount, sumAmount } from "./summary";
 
 /** Show all providers. `?provider=ID` opens one's details, and `?dialog=add` the dialog that adds one. */

@@ -5,8 +5,8 @@ import {
   buildEditCommand,
   buildRequest,
   EMPTY_FORM,
-  parseLabels,
   type ProviderForm,
+  parseLabels,
   resolveId,
   validateForm,
 } from "./form";

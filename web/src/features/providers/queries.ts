@@ -63,3 +63,9 @@ async function refreshProvider(id: string): Promise<boolean> {
 export function isConfigured(provider: Provider): boolean {
   return !provider.node_id && !provider.is_registered;
 }
+
+/** The stored state of each provider, which says whether it is cordoned. */
+export const providerStatesQuery = queryOptions({
+  queryKey: ["providers", "states"],
+  queryFn: async () => (await unwrap(api.GET("/api/v1/providers"))).providers,
+});

@@ -52,6 +52,15 @@ export function ProviderChoice({ label, hint, ...choice }: ChoiceProps) {
   );
 }
 
+/** Show a checkbox for each name. */
+export function NameChoice({ label, hint, names, ...choice }: ChoiceProps & { names: readonly string[] }) {
+  return (
+    <FieldSet label={label} hint={hint}>
+      <Checkboxes {...choice} known={names.map((name) => ({ value: name, label: name }))} />
+    </FieldSet>
+  );
+}
+
 function Checkboxes({ known, former = [], selected, onChange }: Omit<ChoiceProps, "label"> & { known: Option[] }) {
   const t = useT();
   // What is selected stays visible when it disappears, so that it can be cleared.

@@ -35,7 +35,7 @@ export interface PendingAction {
   app: string;
 }
 
-const MAX_PER_GROUP = 16;
+const MAX_PER_GROUP = 20;
 const TABS = Object.keys(appMessages.tab).filter((tab) => tab !== "overview") as (keyof typeof appMessages.tab)[];
 const ACTION_ICONS = { deploy: Rocket, start: Play, restart: RotateCw, stop: Square };
 const SUBPAGES = [
@@ -46,6 +46,8 @@ const SUBPAGES = [
   { name: "allocations", to: "/scheduling/allocations" },
   { name: "pools", to: "/scheduling/pools" },
   { name: "groups", to: "/scheduling/groups" },
+  { name: "schedules", to: "/backups/schedules" },
+  { name: "targets", to: "/backups/targets" },
   { name: "quotas", to: "/projects/quotas" },
   { name: "users", to: "/access/users" },
   { name: "bindings", to: "/access/bindings" },
@@ -53,6 +55,10 @@ const SUBPAGES = [
 ] as const;
 const SHORTCUTS = [
   { name: "import", to: "/import", action: "app.create" },
+  { name: "newResource", to: "/resources?dialog=create", action: "resource.create" },
+  { name: "newService", to: "/services?dialog=register", action: "service.register" },
+  { name: "newBackup", to: "/backups?dialog=create", action: "backup.create" },
+  { name: "newMove", to: "/moves?start=", action: "app.move" },
   { name: "newTask", to: "/tasks/new", action: "task.run" },
   { name: "newClaim", to: "/gpus/claims/new", action: "task.run" },
   { name: "addProvider", to: "/providers?dialog=add", action: "provider.manage" },

@@ -1,5 +1,6 @@
 export const en = {
   applications: "Applications",
+  resource: "Managed resource {{name}}",
   sections: "Application sections",
   moreActions: "More actions",
   actions: "Actions",
@@ -17,6 +18,7 @@ export const en = {
     metrics: "Metrics",
     events: "Events",
     variables: "Variables",
+    bindings: "Bindings",
     domains: "Domains",
     firewall: "Firewall",
     volumes: "Volumes",
@@ -130,6 +132,7 @@ export const en = {
     scaleOf: "Scale {{name}}",
     restartOf: "Restart {{name}}",
     logsOf: "Logs of {{name}}",
+    moveOf: "Move {{name}}",
     showAll: "Show all components",
     noComponents: "No components yet",
     noComponentsHint: "Deploy the application to analyze its repository and start what it contains.",

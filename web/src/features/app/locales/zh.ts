@@ -3,6 +3,7 @@ import type { en } from "./en";
 
 export const zh: Translation<typeof en> = {
   applications: "应用管理",
+  resource: "托管资源 {{name}}",
   sections: "应用页面",
   moreActions: "更多操作",
   actions: "操作",
@@ -20,6 +21,7 @@ export const zh: Translation<typeof en> = {
     metrics: "监控",
     events: "事件",
     variables: "变量",
+    bindings: "绑定",
     domains: "域名",
     firewall: "防火墙",
     volumes: "存储卷",
@@ -133,6 +135,7 @@ export const zh: Translation<typeof en> = {
     scaleOf: "调整 {{name}} 的副本数",
     restartOf: "重启 {{name}}",
     logsOf: "{{name}} 的日志",
+    moveOf: "迁移 {{name}}",
     showAll: "显示全部组件",
     noComponents: "暂无组件",
     noComponentsHint: "部署应用后，将分析仓库并启动其中的组件。",

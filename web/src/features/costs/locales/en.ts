@@ -1,6 +1,6 @@
 export const en = {
   title: "Costs",
-  description: "Reserved resource-hours, at the prices of the providers that provided them.",
+  description: "Reserved resource-hours, at the prices of the providers that held them.",
   sections: "Sections of the costs",
   cost: "Cost",
   amounts: {

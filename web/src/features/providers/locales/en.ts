@@ -14,6 +14,15 @@ export const en = {
   storage: "Storage",
   gpu: "GPU",
   unmeasured: "Not measured",
+  maintenance: {
+    title: "Maintenance",
+    cordon: "Cordon",
+    uncordon: "Uncordon",
+    drain: "Drain",
+    hint: "A cordon keeps new work off this provider. A drain also moves its applications away, and shows its plan first.",
+    cordonedHint: "This provider takes no new work. What runs here keeps running.",
+    ownerHint: "The node that owns this provider has cordoned it. Only that node can remove its cordon.",
+  },
   tiles: {
     total: "Providers",
     online: "Online",

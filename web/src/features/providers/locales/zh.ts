@@ -17,6 +17,15 @@ export const zh: Translation<typeof en> = {
   storage: "存储",
   gpu: "GPU",
   unmeasured: "未测量",
+  maintenance: {
+    title: "维护",
+    cordon: "封锁",
+    uncordon: "解除封锁",
+    drain: "排空",
+    hint: "封锁后，新的工作负载不会放置到此算力资源。排空还会迁走其上的应用，并会先显示计划。",
+    cordonedHint: "此算力资源不再接收新的工作负载，已在运行的不受影响。",
+    ownerHint: "此算力资源已被其所属节点封锁，只有该节点能解除。",
+  },
   tiles: {
     total: "总资源数",
     online: "在线资源",

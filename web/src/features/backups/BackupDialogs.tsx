@@ -1,0 +1,161 @@
+import { useQuery } from "@tanstack/react-query";
+import { useState } from "react";
+import { useCan } from "@/access";
+import { api, unwrap } from "@/api/client";
+import { Alert, Checkbox, ConfirmDialog, Problem, useTrackRun } from "@/components";
+import { useDataOwners } from "@/features/resources/queries";
+import { DataOwnerField, NameField } from "@/features/resources/ResourceFields";
+import { NameChoice } from "@/features/scheduling/MemberChoice";
+import { option, repeat } from "@/features/tasks/commands";
+import { isValidName } from "@/features/tasks/form";
+import { formatDateTime } from "@/lib/format";
+import { formatStopOption, StopField, TargetField } from "./BackupFields";
+import { useT } from "./locales";
+import { type Backup, schedulesQuery, selectBackup } from "./queries";
+
+interface BackupDialogProps {
+  backup: Backup;
+  onClose: () => void;
+}
+
+/** Ask for a target, and without `app` for what to back up, and start the backup. */
+export function BackUpDialog(props: { app?: string; onClose: () => void }) {
+  const t = useT();
+  const track = useTrackRun();
+  const [app, setApp] = useState(props.app ?? "");
+  const [chosen, setChosen] = useState<string>();
+  const [stop, setStop] = useState<boolean | null>(null);
+  const scheduled = useQuery(schedulesQuery).data?.find((each) => each.app === app)?.target;
+  async function backUp() {
+    const { run } = await unwrap(api.POST("/api/v1/backups", { body: { app, target: chosen, stop } }));
+    track({ run, pending: t("create.pending", { name: app }), done: t("create.done", { name: app }) });
+  }
+  return (
+    <ConfirmDialog
+      open
+      onOpenChange={props.onClose}
+      title={props.app ? t("create.title", { name: app }) : t("create.label")}
+      description={t("create.effect")}
+      confirmLabel={t("create.submit")}
+      disabled={!app}
+      cli={["backups", "create", app || "NAME", ...option("--target", chosen), formatStopOption(stop)]}
+      onConfirm={backUp}
+    >
+      {!props.app && (
+        <DataOwnerField
+          action="backup.create"
+          value={app}
+          onChange={(name) => {
+            setApp(name);
+            setChosen(undefined);
+          }}
+        />
+      )}
+      <TargetField app={app} value={chosen ?? scheduled ?? "local"} onChange={setChosen} />
+      <StopField value={stop} onChange={setStop} />
+    </ConfirmDialog>
+  );
+}
+
+/** Confirm that a backup is restored into a scratch instance. */
+export function VerifyDialog({ backup, onClose }: BackupDialogProps) {
+  const t = useT();
+  const track = useTrackRun();
+  const { id } = backup;
+  async function verify() {
+    const { run } = await unwrap(api.POST("/api/v1/backups/{backup_id}/verify", selectBackup(backup)));
+    track({ run, pending: t("verify.pending", { id }), done: t("verify.done", { id }) });
+  }
+  return (
+    <ConfirmDialog
+      open
+      onOpenChange={onClose}
+      title={t("verify.title", { id })}
+      description={t("verify.effect", { name: backup.app })}
+      confirmLabel={t("verify.label")}
+      cli={["backups", "verify", id]}
+      onConfirm={verify}
+    />
+  );
+}
+
+/** Ask where a backup is restored. Replacing existing data needs its owner's name as a confirmation. */
+export function RestoreDialog({ backup, onClose }: BackupDialogProps) {
+  const can = useCan();
+  const t = useT();
+  const track = useTrackRun();
+  const owners = useDataOwners();
+  const all = [...new Set(backup.parts.map(({ component }) => component))];
+  const [name, setName] = useState(backup.app);
+  const [selected, setSelected] = useState(all);
+  const exists = !!owners.data?.some((each) => each.name === name && each.project === backup.project);
+  const canCreate = !!backup.resource && can("resource.create", backup.project);
+  const components = selected.length === all.length ? [] : selected;
+  async function restore() {
+    const body = { into: name, components, replace: exists };
+    const { run } = await unwrap(api.POST("/api/v1/backups/{backup_id}/restore", { ...selectBackup(backup), body }));
+    track({ run, pending: t("restore.pending", { name }), done: t("restore.done", { name }) });
+  }
+  const isKnown = !!owners.data && isValidName(name);
+  return (
+    <ConfirmDialog
+      open
+      size="md"
+      destructive={exists}
+      onOpenChange={onClose}
+      title={t("restore.title", { id: backup.id })}
+      description={t("origin", { name: backup.app, time: formatDateTime(backup.created_at) })}
+      confirmLabel={t("restore.label")}
+      confirmText={exists ? name : undefined}
+      disabled={!isKnown || !selected.length || !(exists || canCreate)}
+      cli={[
+        ...["backups", "restore", backup.id],
+        ...option("--as", name === backup.app ? undefined : name),
+        ...repeat("--component", components),
+      ]}
+      onConfirm={restore}
+    >
+      <NameField
+        label={t("restore.into")}
+        hint={canCreate ? t("restore.intoHint") : undefined}
+        value={name}
+        onChange={setName}
+      />
+      {all.length > 1 && <NameChoice label={t("components")} names={all} selected={selected} onChange={setSelected} />}
+      {owners.error && <Problem error={owners.error} />}
+      {isKnown &&
+        (exists ? (
+          <Alert tone="warning" title={t("restore.replaces", { name })}>
+            {t("restore.steps")}
+          </Alert>
+        ) : (
+          <Alert title={t(canCreate ? "restore.creates" : "restore.missing", { name })} />
+        ))}
+    </ConfirmDialog>
+  );
+}
+
+/** Confirm that a backup is deleted. If that has failed before, offer to delete only its record. */
+export function DeleteBackupDialog({ backup, onClose }: BackupDialogProps) {
+  const t = useT();
+  const [isRecordOnly, setRecordOnly] = useState(false);
+  const params = { ...selectBackup(backup).params, query: { record_only: isRecordOnly } };
+  return (
+    <ConfirmDialog
+      open
+      destructive
+      onOpenChange={onClose}
+      title={t("delete.title", { id: backup.id })}
+      description={t("origin", { name: backup.app, time: formatDateTime(backup.created_at) })}
+      confirmLabel={t("delete.label")}
+      confirmText={backup.status === "succeeded" ? backup.app : undefined}
+      cli={["backups", "rm", backup.id, isRecordOnly && "--record-only"]}
+      onConfirm={() => api.DELETE("/api/v1/backups/{backup_id}", { params })}
+    >
+      <p>{t("delete.effect")}</p>
+      {backup.status === "deleting" && (
+        <Checkbox label={t("delete.recordOnly")} checked={isRecordOnly} onCheckedChange={setRecordOnly} />
+      )}
+    </ConfirmDialog>
+  );
+}

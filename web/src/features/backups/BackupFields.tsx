@@ -1,0 +1,47 @@
+import { useQuery } from "@tanstack/react-query";
+import { Field, Select } from "@/components";
+import { useDataOwners } from "@/features/resources/queries";
+import { useT } from "./locales";
+import { targetsQuery } from "./queries";
+
+interface TargetFieldProps {
+  /** The application or resource, whose project's targets are offered. */
+  app: string;
+  value: string;
+  onChange: (value: string) => void;
+}
+
+/** Ask for a backup target. */
+export function TargetField({ app, value, onChange }: TargetFieldProps) {
+  const t = useT();
+  const project = useDataOwners().data?.find(({ name }) => name === app)?.project;
+  const names = (useQuery(targetsQuery).data ?? []).filter((each) => each.project === project).map(({ name }) => name);
+  return (
+    <Field label={t("target")} hint={value === "local" && t("localHint")}>
+      <Select value={value} onChange={(event) => onChange(event.target.value)}>
+        {[...new Set([...names, value])].map((name) => (
+          <option key={name}>{name}</option>
+        ))}
+      </Select>
+    </Field>
+  );
+}
+
+/** Ask whether components stop while their volumes are copied. Null leaves that to their kind. */
+export function StopField({ value, onChange }: { value: boolean | null; onChange: (value: boolean | null) => void }) {
+  const t = useT();
+  return (
+    <Field label={t("stop.label")} hint={t("stop.hint")}>
+      <Select value={String(value)} onChange={(event) => onChange(JSON.parse(event.target.value))}>
+        <option value="null">{t("stop.automatic")}</option>
+        <option value="true">{t("stop.always")}</option>
+        <option value="false">{t("stop.never")}</option>
+      </Select>
+    </Field>
+  );
+}
+
+/** Return the command-line option for the value of a `StopField`. */
+export function formatStopOption(stop: boolean | null): string | false {
+  return stop !== null && (stop ? "--stop" : "--no-stop");
+}

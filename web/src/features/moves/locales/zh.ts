@@ -1,0 +1,67 @@
+import type { Translation } from "@/i18n";
+import type { en } from "./en";
+
+export const zh: Translation<typeof en> = {
+  title: "迁移",
+  description: "迁移会把组件及其存储卷转移到另一个算力资源。",
+  empty: "还没有迁移",
+  emptyHint: "数据在组件运行期间复制，组件只在复制剩余部分时停止。",
+  components: "组件",
+  target: "目标算力资源",
+  route: "{{names}}：从 {{source}} 到 {{target}}",
+  copied: "已传输 {{copied}} / {{size}}",
+  downtime: "停机 {{duration}}",
+  progress: "已复制数据的比例",
+  spareCopy: "{{provider}} 上保留着一份未使用的存储卷副本。",
+  steps: {
+    preparing: "正在检查目标并传送镜像…",
+    copying: "正在复制存储卷，组件仍在运行…",
+    stopping: "正在停止组件…",
+    synchronizing: "正在复制变更的部分…",
+    verifying: "正在比对校验和…",
+    starting: "正在目标上启动组件…",
+  },
+  start: {
+    label: "迁移组件",
+    submit: "迁移",
+    plan: "将把 {{names}} 从 {{source}} 迁移到 {{target}}。",
+    volumes: "存储卷：{{names}}。组件会短暂停止。确认迁移之前，旧存储卷会保留在 {{source}} 上。",
+    noVolumes: "没有存储卷，因此新实例会在旧实例停止之前启动。",
+  },
+  cancel: {
+    label: "取消迁移",
+    title: "取消 {{name}} 的迁移？",
+    effect: "组件将继续在 {{source}} 上运行，或在那里重新启动。",
+  },
+  confirm: {
+    label: "确认迁移",
+    title: "删除 {{provider}} 上未使用的副本？",
+    effect: "将删除 {{name}} 在 {{provider}} 上的 {{names}}，且无法撤销。请先确认其运行正常。",
+    force: "{{provider}} 不可用：仅删除副本记录，数据留在原处",
+    submit: "删除副本",
+    done: "{{name}} 已不再保留此次迁移的未使用副本",
+  },
+  drain: {
+    title: "排空 {{name}}",
+    effect:
+      "该算力资源将被封锁，其上的应用会逐个迁移。请保持此对话框打开：关闭后，进行中的迁移会继续完成，但不会再开始新的迁移。",
+    anyTarget: "为每个应用自动选择",
+    volumes: "存储卷：{{names}}",
+    nothing: "没有可迁移的内容。",
+    remaining: "以下内容会留在该算力资源上",
+    kinds: {
+      application: "应用",
+      task: "任务",
+      claim: "GPU 声明",
+      allocation: "资源分配",
+      lease: "租约",
+    },
+    unusedVolumes: "未使用的存储卷会留在原处：{{names}}",
+    submit: "封锁并排空",
+    stop: "完成当前迁移后停止",
+    close: "关闭",
+    done: "已排空 {{name}}",
+    incomplete: "{{name}} 已封锁，但仍有 {{names}}",
+    confirmMoves: "确认迁移以删除旧存储卷",
+  },
+};
