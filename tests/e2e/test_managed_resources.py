@@ -61,23 +61,23 @@ def list_backups(node: NodeProcess, name: str) -> list[tuple[str, str]]:
 
 def test_data_survives_changes_until_its_deletion_is_requested(node: NodeProcess) -> None:
     def read() -> str:
-        return node.ok("exec", "journal", "server", "sh", "-c", "echo $MOOD; cat $FILE").out
+        return node.ok("exec", "logbook", "server", "sh", "-c", "echo $MOOD; cat $FILE").out
 
-    assert "journal: notebook, ready" in node.ok("resources", "create", "notebook", "journal").out
-    node.ok("exec", "journal", "server", "sh", "-c", "echo dear > $FILE")
-    node.ok("resources", "update", "journal", "--set", "mood=glad")
-    assert node.cli("resources", "update", "journal", "--set", "mood=broken").code == 1
-    assert (get(node, "journal")["config"]["mood"], read().split()) == ("glad", ["glad", "dear"])
-    assert "iarnet resources" in node.cli("delete", "journal", "--yes").err
+    assert "logbook: notebook, ready" in node.ok("resources", "create", "notebook", "logbook").out
+    node.ok("exec", "logbook", "server", "sh", "-c", "echo dear > $FILE")
+    node.ok("resources", "update", "logbook", "--set", "mood=glad")
+    assert node.cli("resources", "update", "logbook", "--set", "mood=broken").code == 1
+    assert (get(node, "logbook")["config"]["mood"], read().split()) == ("glad", ["glad", "dear"])
+    assert "iarnet resources" in node.cli("delete", "logbook", "--yes").err
 
-    node.ok("resources", "rm", "journal", "--yes")
-    assert node.containers("journal") == {}
-    assert "--reuse-data" in node.cli("resources", "create", "notebook", "journal").err
-    node.ok("resources", "create", "notebook", "journal", "--reuse-data")
+    node.ok("resources", "rm", "logbook", "--yes")
+    assert node.containers("logbook") == {}
+    assert "--reuse-data" in node.cli("resources", "create", "notebook", "logbook").err
+    node.ok("resources", "create", "notebook", "logbook", "--reuse-data")
     assert read().split() == ["calm", "dear"]
-    node.ok("resources", "rm", "journal", "--yes", "--delete-data")
-    assert get(node, "journal")["code"] == "NotFound"
-    assert node.api("GET", "/api/v1/volumes?app=journal").json()["volumes"] == []
+    node.ok("resources", "rm", "logbook", "--yes", "--delete-data")
+    assert get(node, "logbook")["code"] == "NotFound"
+    assert node.api("GET", "/api/v1/volumes?app=logbook").json()["volumes"] == []
 
 
 def test_postgresql_keeps_its_rows_in_a_new_major_version(node: NodeProcess) -> None:
