@@ -29,20 +29,20 @@ def test_drain_moves_applications_and_names_what_stays(tmp_path: Path, repositor
         start_network(node, peer)
         until(lambda: peer.name in list_cordons(node) and node.name in list_cordons(peer), "providers are listed")
         components = server(**QUICK), worker("store", volumes="{data: /data}", **QUICK)
-        node.ok("deploy", application(repositories / "tenant", *components).url, "--name", "tenant")
-        node.ok("exec", "tenant", "store", "--", "sh", "-c", "echo kept > /data/file")
+        node.ok("deploy", application(repositories / "lodger", *components).url, "--name", "lodger")
+        node.ok("exec", "lodger", "store", "--", "sh", "-c", "echo kept > /data/file")
         (task,) = submit(node, describe_script("echo started; sleep 1000"))
         wait_for_output(node, task, "started")
 
         plan = node.ok("providers", "drain", "local-docker", "--dry-run").out
-        assert all(word in plan for word in ("tenant", peer.name, "store/data", f"task {task} stays"))
+        assert all(word in plan for word in ("lodger", peer.name, "store/data", f"task {task} stays"))
         assert "--yes" in node.cli("providers", "drain", "local-docker").err
         assert not list_cordons(node)["local-docker"]
 
         drained = node.cli("providers", "drain", "local-docker", "--yes")
         assert (drained.code, f"still has {task}" in drained.out) == (1, True), drained.out + drained.err
-        assert (node.list_containers("tenant"), len(peer.list_containers("tenant"))) == ([], 2)
-        assert node.ok("exec", "tenant", "store", "--", "cat", "/data/file").out == "kept\n"
+        assert (node.list_containers("lodger"), len(peer.list_containers("lodger"))) == ([], 2)
+        assert node.ok("exec", "lodger", "store", "--", "cat", "/data/file").out == "kept\n"
         assert "active, cordoned" in node.ok("providers").out
         until(lambda: list_cordons(peer)[node.name], "the peer learns of the cordon")
         assert "its owner has one" in peer.cli("providers", "uncordon", node.name).err
@@ -50,7 +50,7 @@ def test_drain_moves_applications_and_names_what_stays(tmp_path: Path, repositor
         node.ok("tasks", "stop", task)
         wait_for_end(node, task)
         assert "Drained local-docker" in node.ok("providers", "drain", "local-docker").out
-        node.ok("moves", "confirm", "tenant", "--yes")
+        node.ok("moves", "confirm", "lodger", "--yes")
         node.ok("deploy", application(repositories / "latecomer", worker("idle", **QUICK)).url, "--name", "latecomer")
         assert len(peer.list_containers("latecomer")) == 1
         assert "lease" in peer.ok("providers", "drain", "local-docker", "--dry-run").out

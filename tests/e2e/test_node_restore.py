@@ -56,8 +56,8 @@ def test_restored_node_manages_its_applications(tmp_path: Path, docker_url: str,
             old.ok("node", "backup", *repository, "--init")
 
             old.ok("deploy", "updated", "--set", "idle.env.VERSION=2")
-            old.ok("deploy", idle.url, "--name", "newcomer")
-            url, token, apps = old.address("phoenix"), old.token, ("phoenix", "updated", "newcomer", "iarnet-tasks")
+            old.ok("deploy", idle.url, "--name", "unrecorded")
+            url, token, apps = old.address("phoenix"), old.token, ("phoenix", "updated", "unrecorded", "iarnet-tasks")
             before = {app: list_running(engine, old, app) for app in apps}
             old.kill()
             # Its Envoy and its Temporal server still run, and nothing records them any more.
@@ -89,9 +89,9 @@ def test_restored_node_manages_its_applications(tmp_path: Path, docker_url: str,
 
             new.ok("deploy", "updated")
             assert (get_status(new, "updated"), len(list_running(engine, new, "updated"))) == ("running", 1)
-            assert list_running(engine, new, "newcomer") == before["newcomer"]
+            assert list_running(engine, new, "unrecorded") == before["unrecorded"]
             new.ok("reconcile")
-            assert not list_running(engine, new, "newcomer")
+            assert not list_running(engine, new, "unrecorded")
         finally:
             for node in (new, old):
                 node.cleanup()
