@@ -46,9 +46,9 @@ def test_restored_node_manages_its_applications(tmp_path: Path, docker_url: str,
         try:
             old.up()
             old.api("PUT", "/api/v1/secrets/password", {"value": "hunter22"}).raise_for_status()
-            source = application(repositories / "phoenix", server(volumes="{data: /data}", **QUICK))
-            old.ok("deploy", source.url, "--name", "phoenix", "--secret", "web.env.PASSWORD=password")
-            old.ok("exec", "phoenix", "web", "--", "sh", "-c", "echo kept > /data/file")
+            source = application(repositories / "revived", server(volumes="{data: /data}", **QUICK))
+            old.ok("deploy", source.url, "--name", "revived", "--secret", "web.env.PASSWORD=password")
+            old.ok("exec", "revived", "web", "--", "sh", "-c", "echo kept > /data/file")
             idle = application(repositories / "idle", worker("idle", **QUICK))
             old.ok("deploy", idle.url, "--name", "updated")
             (task,) = submit(old, describe_script("echo started; sleep 1000"))
@@ -57,7 +57,7 @@ def test_restored_node_manages_its_applications(tmp_path: Path, docker_url: str,
 
             old.ok("deploy", "updated", "--set", "idle.env.VERSION=2")
             old.ok("deploy", idle.url, "--name", "unrecorded")
-            url, token, apps = old.address("phoenix"), old.token, ("phoenix", "updated", "unrecorded", "iarnet-tasks")
+            url, token, apps = old.address("revived"), old.token, ("revived", "updated", "unrecorded", "iarnet-tasks")
             before = {app: list_running(engine, old, app) for app in apps}
             old.kill()
             # Its Envoy and its Temporal server still run, and nothing records them any more.
@@ -72,16 +72,16 @@ def test_restored_node_manages_its_applications(tmp_path: Path, docker_url: str,
             assert "has changed since the node's backup" in new.ok("events", "updated").out
             until(lambda: is_serving(url), "the new gateway serves the same address", WITHIN_S)
 
-            (container,) = before["phoenix"]
+            (container,) = before["revived"]
             engine.kill(container)
-            until(lambda: list_running(engine, new, "phoenix"), "the container is restarted", WITHIN_S)
+            until(lambda: list_running(engine, new, "revived"), "the container is restarted", WITHIN_S)
             assert {app: list_running(engine, new, app) for app in apps} == before
 
             source.write("README", "later").commit()
-            new.ok("deploy", "phoenix", "--set", "web.env.VERSION=2")
-            assert list_running(engine, new, "phoenix") != before["phoenix"]
-            read = new.ok("exec", "phoenix", "web", "--", "sh", "-c", 'cat /data/file; [ "$PASSWORD" = hunter22 ]')
-            assert (read.out, new.address("phoenix"), is_serving(url)) == ("kept\n", url, True)
+            new.ok("deploy", "revived", "--set", "web.env.VERSION=2")
+            assert list_running(engine, new, "revived") != before["revived"]
+            read = new.ok("exec", "revived", "web", "--", "sh", "-c", 'cat /data/file; [ "$PASSWORD" = hunter22 ]')
+            assert (read.out, new.address("revived"), is_serving(url)) == ("kept\n", url, True)
 
             assert get_task(new, task)["state"] == "running"
             new.ok("tasks", "stop", task)

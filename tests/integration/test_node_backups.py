@@ -9,16 +9,16 @@ from pathlib import Path
 from shutil import copytree
 
 import pytest
-from tests.backups import damage_largest_pack, require_restic
-from tests.s3_server import ACCESS_KEY, SECRET_KEY, run_s3_server
 from typer.testing import CliRunner, Result
 
 from iarnet.cli.main import app as program
 from iarnet.models.move import Move, MovePlan
 from iarnet.secrets.encrypted_store import EncryptedSecretStore
 from iarnet.store.factory import open_store
+from tests.backups import damage_largest_pack, require_restic
 from tests.contract.postgres import temporary_cluster
 from tests.contract.store.builders import GIT
+from tests.s3_server import ACCESS_KEY, SECRET_KEY, run_s3_server
 from tests.stores import new_store
 from workers.process.data_directory import lock_data_directory
 
