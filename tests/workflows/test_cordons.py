@@ -4,8 +4,8 @@ from pathlib import Path
 
 import pytest
 from temporalio.client import Client
-from tests.workflows.move_harness import APP, run_move_harness
 
+from tests.workflows.move_harness import APP, run_move_harness
 from tests.workflows.release_harness import NAMES, wait_for_error
 
 

@@ -4,12 +4,12 @@ from typing import Any
 
 import httpx
 import pytest
-from tests.unit.api.test_moves import add_provider
 
 from api.context import ApiContext
 from iarnet.models.component import PlacementConstraints, Volume
 from iarnet.models.volume import VolumeRecord
 from tests.unit.api.conftest import COMMIT, DB, WEB
+from tests.unit.api.test_moves import add_provider
 
 PLAN = "/api/v1/providers/memory/drain-plan"
 
