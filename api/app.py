@@ -131,6 +131,7 @@ TAGS = [
     {"name": "volumes", "description": "Volumes and the providers that hold them"},
     {"name": "communication", "description": "Gateway endpoints, routes and domains"},
     {"name": "firewall", "description": "Access between applications, source restrictions and egress"},
+    {"name": "backups", "description": "Backups, restores, their schedules and targets"},
     {"name": "services", "description": "The service registry: health, calls and configuration"},
     {"name": "authentication", "description": "Signing in and out, and the caller's permissions"},
     {"name": "users", "description": "Users, API tokens and the signing key"},

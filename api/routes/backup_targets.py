@@ -72,7 +72,7 @@ class BackupTargetList(Value):
 class BackupTargetKey(Value):
     """The password of a target's restic repository."""
 
-    key: str
+    key: str = Field(examples=["an-example-key"])
 
 
 @router.get(
