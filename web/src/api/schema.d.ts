@@ -6312,7 +6312,7 @@ export interface components {
         };
         /**
          * BackupOptions
-         * @description What to back up, and where.
+         * @description The subject and the target of a backup.
          */
         BackupOptions: {
             /**
@@ -6965,7 +6965,7 @@ export interface components {
         };
         /**
          * CircuitBreaker
-         * @description When the gateway refuses calls instead of passing them on.
+         * @description The limits beyond which the gateway refuses calls.
          *
          *     Calls beyond `max_requests` at a time fail at once. After `failures` consecutive timeouts, failed connections or
          *     responses with 502, 503 or 504, an endpoint gets no calls for `open_s` seconds.
@@ -9594,7 +9594,7 @@ export interface components {
         };
         /**
          * DeclaredResources
-         * @description What an external service says that it uses. It is listed with the service, and reserves nothing.
+         * @description The resources that an external service says it uses. They are listed, not reserved.
          */
         DeclaredResources: {
             /**
@@ -12456,7 +12456,7 @@ export interface components {
         };
         /**
          * MovePlan
-         * @description What a move does. Without `volumes`, the components are replaced as in any deployment.
+         * @description The components and volumes of a move. Without `volumes`, the components are replaced as in any deployment.
          *
          *     Attributes:
          *         components: The requested components, and those that share volumes with them.
@@ -15617,7 +15617,7 @@ export interface components {
         };
         /**
          * RestoreOptions
-         * @description Where to restore a backup.
+         * @description The destination of a restore.
          */
         RestoreOptions: {
             /**
@@ -16682,7 +16682,7 @@ export interface components {
         };
         /**
          * ServiceKey
-         * @description Where to call a service directly, and the value of the header `X-IARNet-Key`, which is shown only once.
+         * @description A service's direct URL, and the value of the header `X-IARNet-Key`, which is shown only once.
          */
         ServiceKey: {
             /**
@@ -18654,7 +18654,7 @@ export interface components {
         };
         /**
          * CircuitBreaker
-         * @description When the gateway refuses calls instead of passing them on.
+         * @description The limits beyond which the gateway refuses calls.
          *
          *     Calls beyond `max_requests` at a time fail at once. After `failures` consecutive timeouts, failed connections or
          *     responses with 502, 503 or 504, an endpoint gets no calls for `open_s` seconds.
@@ -18678,7 +18678,7 @@ export interface components {
         };
         /**
          * DeclaredResources
-         * @description What an external service says that it uses. It is listed with the service, and reserves nothing.
+         * @description The resources that an external service says it uses. They are listed, not reserved.
          */
         DeclaredResourcesInput: {
             /**
