@@ -104,7 +104,7 @@ class BindingMount(Value):
 
 
 class BindingTemplate(Value):
-    """What a bound component receives: a network path to `port`, a mounted volume, and environment variables."""
+    """The network path to `port`, the mounted volume, and the environment variables of a bound component."""
 
     port: int | None = Field(default=None, ge=1, le=65535)
     mount: BindingMount | None = None

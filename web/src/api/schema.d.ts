@@ -6510,7 +6510,10 @@ export interface components {
          * @description The password of a target's restic repository.
          */
         BackupTargetKey: {
-            /** Key */
+            /**
+             * Key
+             * @example an-example-key
+             */
             key: string;
         };
         /**
