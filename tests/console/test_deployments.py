@@ -74,9 +74,13 @@ def test_change_without_deployment_shows_its_error(
         *("workflow", "start", "--type", "DeployApp", "--workflow-id", "change.runs-unknown", "--output", "json"),
         *("--task-queue", node.api("GET", "/api/v1/node").json()["task_queue"], "--input", '{"app": "runs-unknown"}'),
     )
+    requests: list[str] = []
+    page.on("request", lambda request: requests.append(request.url))
     page.goto(f"/ui/apps/runs-unknown/deployments/{started.json['runId']}")
     expect(page.get_by_role("heading", name="The change could not start")).to_be_visible()
     expect(page.get_by_role("region", name="Failure")).to_contain_text("NotFound")
+    assert_accessible(page)
+    assert sum(started.json["runId"] in url and url.endswith("/events") for url in requests) == 1
 
 
 @pytest.mark.slow

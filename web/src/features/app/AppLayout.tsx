@@ -37,9 +37,11 @@ export default function AppLayout() {
     refetchInterval: ({ state }) =>
       !state.error && state.data?.deployment?.status === "running" && PROGRESS_FALLBACK_MS,
   });
-  const app = query.error && toProblem(query.error).status === 404 ? undefined : query.data;
+  // Reading a missing application again clears the error. The page must stay, or it would start another read.
+  const isMissing = query.error ? toProblem(query.error).status === 404 : query.isFetched && !query.data;
+  const app = isMissing ? undefined : query.data;
   // A deployment can be shown before it has created its application, and after it has deleted it.
-  const deploymentOnly = useMatch("/apps/:app/deployments/:id") && query.error && toProblem(query.error).status === 404;
+  const deploymentOnly = useMatch("/apps/:app/deployments/:id") && isMissing;
   return (
     <Page key={name}>
       <Link to="/apps" className="-mb-3 -ml-1 inline-flex w-fit items-center gap-0.5 text-xs text-muted hover:text-fg">
