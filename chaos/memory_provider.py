@@ -15,6 +15,7 @@ from typing import Any, Literal
 
 from iarnet.errors import IarnetError
 from iarnet.models.instance import LogLine, LogQuery
+from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.models.provider import ProviderEvent, ProviderInfo
 from iarnet.providers.base import ImageSource
 from iarnet.providers.memory.provider import MemoryProvider
@@ -59,7 +60,9 @@ class MemoryProviderProxy:
             raise AttributeError(method)
         return partial(self._call, method)
 
-    async def ensure_image(self, image: str, source: ImageSource | None = None) -> None:
+    async def ensure_image(
+        self, image: str, source: ImageSource | None = None, project: str = DEFAULT_PROJECT
+    ) -> None:
         await self._call("ensure_image", image)
 
     def events(self, owner: str) -> AsyncIterator[ProviderEvent]:
