@@ -1,6 +1,8 @@
 """Recovery of activities that a crashed process held. Without it, the tests would wait a minute for the timeout."""
 
+import asyncio
 from datetime import timedelta
+from secrets import token_hex
 from typing import Any
 
 import pytest
@@ -12,9 +14,11 @@ from temporalio.api.taskqueue.v1 import TaskQueue
 from temporalio.api.workflowservice.v1 import (
     PollActivityTaskQueueRequest,
     PollWorkflowTaskQueueRequest,
+    RegisterNamespaceRequest,
     RespondWorkflowTaskCompletedRequest,
 )
 from temporalio.client import Client
+from temporalio.service import RPCError
 
 from activities.options import SHARED_TASK_QUEUE
 from workers.recovery import stale_activities
@@ -30,6 +34,19 @@ async def test_activity_of_a_killed_process_is_retried_after_every_crash(isolate
     for number in range(5):
         assert await poll_activity(isolated_client, f"node@{number}") == number + 1
         await recover_as(isolated_client, "node@next")
+
+
+async def test_waits_for_a_namespace_that_the_server_reports_as_missing(isolated_client: Client) -> None:
+    client = Client(isolated_client.service_client, namespace=f"late-{token_hex(4)}")
+    listing = asyncio.create_task(StaleActivityRecovery(client).list_open_runs())
+    with pytest.raises(RPCError, match="not found"):
+        await client.count_workflows()
+    await client.workflow_service.register_namespace(
+        RegisterNamespaceRequest(
+            namespace=client.namespace, workflow_execution_retention_period=Duration(seconds=86_400)
+        )
+    )
+    assert await listing == []
 
 
 async def test_recovers_activity_of_a_previous_process_with_the_same_pid(isolated_client: Client) -> None:

@@ -26,6 +26,7 @@ _CONCURRENCY = 20
 _LOW_CONCURRENCY = 2
 # Overrides the retry policy's backoff, which would grow with every restart of the node.
 _RETRY_DELAY = timedelta(milliseconds=10)
+_NAMESPACE_TIMEOUT_S, _NAMESPACE_RETRY_INTERVAL_S = 45.0, 0.5
 
 log = structlog.get_logger()
 
@@ -46,9 +47,21 @@ class StaleActivityRecovery:
         self._node = client.identity.rpartition("@")[0]
 
     async def list_open_runs(self) -> list[WorkflowExecution]:
-        """Return all open runs. Any of them may have activities on this node, whatever its node attribute says."""
+        """Return all open runs. Any of them may have activities on this node, whatever its node attribute says.
+
+        Raises:
+            RPCError: The request failed, or the server has not found the namespace for 45 s.
+        """
         query = f'ExecutionStatus = "Running" AND TaskQueue = "{SHARED_TASK_QUEUE}"'
-        return [run async for run in self._client.list_workflows(query)]
+        deadline = asyncio.get_running_loop().time() + _NAMESPACE_TIMEOUT_S
+        while True:
+            try:
+                return [run async for run in self._client.list_workflows(query)]
+            except RPCError as error:
+                # A busy server that has just started reports a namespace as missing if reading it times out.
+                if error.status != RPCStatusCode.NOT_FOUND or asyncio.get_running_loop().time() > deadline:
+                    raise
+            await asyncio.sleep(_NAMESPACE_RETRY_INTERVAL_S)
 
     async def recover(self, runs: Sequence[WorkflowExecution], concurrency: int = _CONCURRENCY) -> None:
         """Fail the stale activities of these runs, so that Temporal retries them immediately."""
