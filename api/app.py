@@ -94,6 +94,7 @@ from api.routes.compat import host as compat_host
 from api.routes.compat import tasks as compat_tasks
 from api.runs.status import WorkflowRunMonitor
 from api.streaming.change_feed import ChangeFeed
+from iarnet.errors import NotFound
 from iarnet.models.access import Principal
 
 DESCRIPTION = """
@@ -257,6 +258,11 @@ def build_openapi() -> dict[str, Any]:
     for path in list_public_paths(routes):
         for operation in schema["paths"].get(path, {}).values():
             operation["security"] = []
+    # The dependency that declares the parameter `project` also rejects a project that does not exist.
+    missing_project = errors.error_responses(NotFound)[NotFound.status]
+    for operation in (operation for methods in schema["paths"].values() for operation in methods.values()):
+        if any(parameter["name"] == "project" for parameter in operation.get("parameters", ())):
+            operation["responses"].setdefault(str(NotFound.status), missing_project)
     return tighten_openapi_schema(schema)
 
 
