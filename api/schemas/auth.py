@@ -65,7 +65,7 @@ class RefreshTokenBody(Value):
 
 
 class OidcStartBody(Value):
-    """Where the browser returns with the result, which is `code=CODE` or `error=MESSAGE`.
+    """The address to which the browser returns with the result, which is `code=CODE` or `error=MESSAGE`.
 
     By default, it returns to `/ui/sign-in/callback`, with the result in the fragment. With `loopback_port`, it
     returns to `http://127.0.0.1:PORT/callback`, with the result in the query (RFC 8252, section 7.3).

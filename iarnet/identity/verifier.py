@@ -20,7 +20,7 @@ CACHE_LIFETIME_S = 2.0
 """How long a change by another process can go unnoticed. A stream notices it within another `_RECHECK_INTERVAL_S`."""
 
 SESSION_ONLY_ACTIONS: frozenset[Action] = frozenset({"account.manage", "user.manage"})
-"""What no API token may do, because a new token or password would outlive it and escape its scope."""
+"""Actions that no API token may perform, because a new token or password would outlive it and escape its scope."""
 
 _RECHECK_INTERVAL_S = 1.0
 _MAX_CACHE_ENTRIES = 10_000

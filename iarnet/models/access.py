@@ -77,7 +77,7 @@ Action = Literal[
     "volume.delete",
     "volume.read",
 ]
-"""What a request does. `app.deploy` changes the code that runs; `app.operate` stops, starts or scales it.
+"""The action of a request. `app.deploy` changes the code that runs; `app.operate` stops, starts or scales it.
 
 `app.discard` deletes only an application that has never been deployed, and none of its volumes.
 
@@ -113,7 +113,7 @@ ExtraPermission = Literal["app.add_capabilities", "app.exec", "peer.manage", "pr
 
 
 class ActionRule(NamedTuple):
-    """Where an action applies, and who may perform it.
+    """The scope of an action, and the roles that may perform it.
 
     Attributes:
         scope: A binding in one project grants only actions of the scope `project`.
