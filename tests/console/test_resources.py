@@ -147,6 +147,8 @@ def test_backup_is_verified_restored_and_deleted(node: NodeProcess, page: Page, 
     query(node, "ledger", "DELETE FROM entries")
 
     follow(page, "Backups")
+    # The resource's page has the same button, and stays until the next page has loaded.
+    expect(page.get_by_role("heading", level=1)).to_have_text("Backups")
     click(page, f"Restore {backup}")
     dialog = find_dialog(page, f"Restore backup {backup}")
     dialog.get_by_label("Restore into").fill("ledger-copy")
