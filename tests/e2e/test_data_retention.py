@@ -218,9 +218,9 @@ def cluster(tmp_path_factory: pytest.TempPathFactory, docker_url: str) -> Iterat
         for engine in engines.values():
             stack.callback(engine.close)
         # The engines share this machine's routing table, so stay away from the subnets of other tests.
-        node = stack.enter_context(
-            run_node(tmp_path / "node", docker_url, IARNET_DOCKER__NETWORK_POOL="10.197.0.0/16")
-        )
+        # Unlike the default policy, bin packing ignores CPU usage and latency, which other tests affect.
+        variables = {"IARNET_DOCKER__NETWORK_POOL": "10.197.0.0/16", "IARNET_SCHEDULER__POLICY": "bin-pack"}
+        node = stack.enter_context(run_node(tmp_path / "node", docker_url, **variables))
         stack.enter_context(sweeping_client(urls[SECOND], node.name))
         image = f"with-volume:{node.name}"
         engines[LOCAL].images.build(fileobj=BytesIO(f"FROM {IMAGE}\nVOLUME /image\n".encode()), tag=image, rm=True)
