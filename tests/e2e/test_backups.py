@@ -289,6 +289,7 @@ def test_schedule_backs_up_to_s3_and_applies_its_retention(
     assert list_good() == [second]
 
 
+@pytest.mark.timeout(900)  # includes starting the shared cluster
 def test_postgres_is_restored_on_kubernetes(kube: KubernetesCluster, tmp_path: Path) -> None:
     require_restic()
     for image in ("postgres:15", HELPER_IMAGE):

@@ -25,6 +25,7 @@ def run(*argv: str) -> str:
 
 
 @pytest.mark.usefixtures("docker_url")
+@pytest.mark.timeout(900)  # starts the cluster twice, and each start has its own limit
 def test_starts_and_removes_the_cluster_repeatedly(tmp_path: Path) -> None:
     directory = tmp_path / "cluster"
     command = (sys.executable, "-m", "cluster", f"--directory={directory}")
