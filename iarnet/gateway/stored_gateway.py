@@ -74,7 +74,8 @@ class StoredGateway(ABC):
             config = await self._read(instance.app) if config.tunnels else config.with_endpoint(endpoint)
             await self._apply(instance.app, config)
             await self._open_undeclared_ports(config, endpoint, instance.undeclared_ports)
-        if not all([await self._wait_until_healthy(endpoint, service) for service in services if service.health]):
+        checked = [service for service in services if service.health and endpoint.serves(service)]
+        if not all([await self._wait_until_healthy(endpoint, service) for service in checked]):
             return
         if known and known.state == "suspended":
             await self._refresh_others(
@@ -306,5 +307,6 @@ def _build_endpoint(instance: Instance, known: Endpoint | None) -> Endpoint:
         revision=instance.revision,
         address=instance.address,
         weight=known.weight if known else Endpoint.model_fields["weight"].default,
+        declared_ports=tuple(sorted({binding.port for binding in instance.ports})),
         undeclared_ports=known.undeclared_ports if known else (),
     )

@@ -99,6 +99,7 @@ class Endpoint(Value):
     `suspended`: the instance exited or is unhealthy and is being restarted. `draining`: in-flight requests are
     finishing. `held`: it was stopped before its replacement starts, and new requests wait for the replacement.
     `revision` is null for an external server. `undeclared_ports` are forwarded from the component's address too.
+    `declared_ports` are the port numbers of the instance's revision, or empty if they are unknown.
     """
 
     app: AppName
@@ -109,7 +110,13 @@ class Endpoint(Value):
     address: str
     weight: int = Field(default=100, ge=1, le=10_000)
     state: EndpointState = "active"
+    declared_ports: tuple[int, ...] = ()
     undeclared_ports: tuple[PortBinding, ...] = ()
+
+    def serves(self, service: ServedPort) -> bool:
+        """Return whether the instance has the service's port. During an update, revisions can differ in ports."""
+        ports = {*self.declared_ports, *(each.port for each in self.undeclared_ports)}
+        return self.component == service.component and (not self.declared_ports or service.port in ports)
 
 
 class RouteBackend(Value):

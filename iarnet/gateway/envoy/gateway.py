@@ -153,7 +153,7 @@ class EnvoyGateway(StoredGateway):
             # not justify a restart yet.
             if service.health and service.health.type != "grpc"
             for endpoint in config.endpoints
-            if endpoint.component == service.component and endpoint.state == "active"
+            if endpoint.serves(service) and endpoint.state == "active"
         }
 
     async def service_bind_errors(self, app: str = "") -> dict[str, str]:

@@ -116,7 +116,8 @@ def build_xds_resources(
             has_tunnels=tunnels is not None,
             **_resilience_options(service),
         )
-        instances = _endpoints_of_revision(revision, endpoints_by_component[service.component])
+        serving = [e for e in endpoints_by_component[service.component] if e.serves(service)]
+        instances = _endpoints_of_revision(revision, serving)
         remote = _add_tunnel_resources(built, service, instances, tunnels, upstreams or {}) if tunnels else ()
         if upstreams:
             instances = tuple(
