@@ -25,7 +25,7 @@ from iarnet.models.component import BuildSpec, Component
 from iarnet.models.hashing import compute_hash
 from iarnet.models.image import BuildRequest
 from iarnet.models.source import SourceSnapshot
-from iarnet.models.variables import get_app_variables
+from iarnet.models.variables import get_analysis_variables
 from iarnet.models.workflow_io import ChangeRequest
 from iarnet.planning.autoscaled_replicas import keep_autoscaled_replicas, with_replicas
 from iarnet.planning.dependency_graph import dependency_closure, topological_order
@@ -442,7 +442,7 @@ class RevisionResolver:
         source = await self._store.revisions.get_source(app.name, commit)
         if source is None:
             raise NotFound(f"{app.name} has not been analyzed yet.", where=app.name, hint=f"iarnet deploy {app.name}")
-        variables = get_app_variables(overrides)
+        variables = get_analysis_variables(overrides)
         analysis = await find_analysis(self._store, source, variables) or await analyze_and_store(
             self._store, self._analyzer, source, variables
         )

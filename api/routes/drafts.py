@@ -36,7 +36,7 @@ from iarnet.models.component import Component, ComponentKind
 from iarnet.models.deployment import DeploymentFailure
 from iarnet.models.edge import Edge
 from iarnet.models.source import SourceSnapshot
-from iarnet.models.variables import get_app_variables
+from iarnet.models.variables import get_analysis_variables
 from iarnet.models.workflow_io import AnalyzeRequest, AnalyzeResult, ChangeRequest
 from iarnet.planning.dependency_graph import topological_order
 from iarnet.planning.desired_state import check_has_components, check_required_variables, validate_component
@@ -184,7 +184,7 @@ async def _verify_export(
             "The file was not verified with the external analyzer. Keep the overrides, and review the next plan.",
         )
     try:
-        exported = await context.analyze_manifest(source, content, get_app_variables(overrides))
+        exported = await context.analyze_manifest(source, content, get_analysis_variables(overrides))
     except (InvalidComponent, NothingToRun) as error:
         return (f"Do not commit this file as it is. Its analysis fails: {error.message}",)
     except IarnetError as error:
@@ -200,7 +200,7 @@ async def _load_inputs(
     source = await context.store.revisions.get_source(app, state.commit or "")
     if source is None:
         raise Conflict(f"Application {app!r} has not been imported.", where=app, hint=f"iarnet deploy {app}")
-    variables = get_app_variables(state.settings)
+    variables = get_analysis_variables(state.settings)
     analysis = await find_analysis(context.store, source, variables)
     if analysis is None or not is_analysis_current(analysis):
         run = await starter.analyze_app(AnalyzeRequest(app=app, commit=source.commit))

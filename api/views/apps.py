@@ -23,7 +23,7 @@ from iarnet.models.provider import ProviderState
 from iarnet.models.resources import Resources
 from iarnet.models.source import GitSource
 from iarnet.models.traffic import RecentTraffic, Service
-from iarnet.models.variables import get_app_variables
+from iarnet.models.variables import get_analysis_variables
 from iarnet.monitoring.published_ports import select_published_services
 from iarnet.monitoring.waiting_components import select_waiting_components
 from iarnet.planning.failover import WaitingComponent
@@ -206,7 +206,7 @@ async def find_latest_analysis(store: Store, app: App) -> Analysis | None:
     """Return the analysis of the latest import with the stored variables, or else without any, or None."""
     if (source := await store.revisions.get_source(app.name)) is None:
         return None
-    variables = get_app_variables(app.settings)
+    variables = get_analysis_variables(app.settings)
     analysis = await find_analysis(store, source, variables)
     return await find_analysis(store, source, {}) if variables and analysis is None else analysis
 

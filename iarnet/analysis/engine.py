@@ -21,6 +21,7 @@ from iarnet.analysis.declarations.procfile import ProcfileReader
 from iarnet.analysis.declarations.render_blueprint import RenderBlueprintReader
 from iarnet.analysis.dependency_edges import infer_dependency_edges
 from iarnet.analysis.ecosystems.detector_registry import ECOSYSTEMS
+from iarnet.analysis.entry_choice import apply_chosen_commands, describe_candidates, warn_about_other_entry_points
 from iarnet.analysis.env_examples import fill_env_from_examples
 from iarnet.analysis.generated_secrets import generate_secret_keys
 from iarnet.analysis.kafka_listeners import rewrite_kafka_listeners
@@ -62,6 +63,7 @@ from iarnet.analysis.service_wiring import add_required_services, fill_database_
 from iarnet.errors import InvalidComponent, NothingToRun
 from iarnet.models.analysis import Analysis, AnalysisWarning
 from iarnet.models.component import Component
+from iarnet.models.variables import COMMAND_PREFIX
 from iarnet.sources.base import SourceTree
 
 DECLARATION_READERS: tuple[DeclarationReader, ...] = (
@@ -112,6 +114,7 @@ PASSES: tuple[Callable[[RepoFiles, AppDraft], None], ...] = (
     symlink_case_mismatched_paths,
     chown_dockerfile_volumes,  # Inlines the repository's Dockerfile, which earlier passes would take as generated.
     # Warnings, then whatever is still unset.
+    warn_about_other_entry_points,
     warn_about_missing_php_includes,
     warn_about_admin_and_url_env,  # Reports only variables that no earlier pass has set.
     configure_spring_cloud_clients,
@@ -135,19 +138,22 @@ def analyze(
         tree: The repository's files.
         ecosystems: Project detectors, highest priority first.
         readers: Declaration readers, highest priority first.
-        variables: The application variables, with references in place of secret values.
+        variables: The application variables, with references in place of secret values, and the `command`
+            overrides (see `get_analysis_variables`).
 
     Raises:
         InvalidComponent: A declaration is invalid. The error includes the file and line.
         NothingToRun: No component was found.
     """
-    files = CachedRepoFiles(tree, variables=variables)
+    plain = dict(variables or {})
+    commands = {k.removeprefix(COMMAND_PREFIX): plain.pop(k) for k in list(plain) if k.startswith(COMMAND_PREFIX)}
+    files = CachedRepoFiles(tree, variables=plain)
     app = merge_declarations(files, readers)
     missing = app.compose_variables.missing
     # A missing variable can make a declaration invalid. Then only the cause is reported.
     with suppress(*((InvalidComponent,) if missing else ())):
         if app.drafts or not missing:
-            _detect_components(files, app, ecosystems, readers)
+            _detect_components(files, app, ecosystems, readers, commands)
             for run_pass in PASSES:
                 run_pass(files, app)
             return _build_analysis(tree.hash, files, app)
@@ -159,6 +165,7 @@ def _detect_components(
     app: AppDraft,
     ecosystems: Sequence[EcosystemDetector],
     readers: Sequence[DeclarationReader],
+    commands: Mapping[str, str],
 ) -> None:
     """Complete the declared components, and find the others in the source code."""
     drop_dev_containers(app)
@@ -166,7 +173,8 @@ def _detect_components(
     build_images_from_source(files, detect_project, app)
     if not app.declared_by:
         discover_projects(files, detect_project, readers, app)
-    _check_component_count(app, ecosystems, readers)
+    apply_chosen_commands(files, detect_project, app, commands)
+    _check_component_count(files, app, ecosystems, readers)
     use_traefik_file_provider(files, app)
     enrich_components(files, detect_project, app)
     add_nginx_proxies(files, app)
@@ -174,14 +182,16 @@ def _detect_components(
 
 
 def _check_component_count(
-    app: AppDraft, ecosystems: Sequence[EcosystemDetector], readers: Sequence[DeclarationReader]
+    files: RepoFiles, app: AppDraft, ecosystems: Sequence[EcosystemDetector], readers: Sequence[DeclarationReader]
 ) -> None:
     if not app.drafts:
         detectors = ", ".join([*(s.name for s in readers), *(e.name for e in ecosystems)])
         skipped = " ".join(f"{warning.file}: {warning.message}" for warning in app.warnings)
+        considered, choice = describe_candidates(files)
         raise NothingToRun(
-            "No components were found in this repository." + (f" Skipped: {skipped}" if skipped else ""),
-            hint=f"Add a Dockerfile, or an iarnet.yaml that declares the components. Detectors tried: {detectors}.",
+            f"No components were found in this repository.{considered}" + (f" Skipped: {skipped}" if skipped else ""),
+            hint=f"{choice}Add a Dockerfile, or an iarnet.yaml that declares the components. "
+            f"Detectors tried: {detectors}.",
         )
     if len(app.drafts) > MAX_COMPONENTS:
         raise InvalidComponent(

@@ -43,6 +43,12 @@ class ProjectDetector:
             self._cache[key] = self._detect(root, start)
         return self._cache[key]
 
+    def keep_workers(self, root: str, start: str) -> None:
+        """Let the profile for `start` keep the project's other processes, which a declared command replaces."""
+        if (default := self(root)) and (profile := self(root, start)):
+            workers = tuple(worker for worker in default.workers if worker.start_command != start)
+            self._cache[root, start] = replace(profile, workers=workers)
+
     def _detect(self, root: str, start: str | None) -> ProjectProfile | None:
         """Return the first runnable profile. Static files are part of a server in the same directory."""
         if start and (pages := self._site_generator_profile(root, start)):

@@ -22,7 +22,7 @@ from iarnet.models.resource_binding import (
     UnbindRequest,
     binding_not_found_error,
 )
-from iarnet.models.variables import format_variable_key, get_app_variables
+from iarnet.models.variables import format_variable_key, get_analysis_variables
 from iarnet.planning.data_location import is_volume_of
 from iarnet.planning.desired_state import scope_component_to_app
 from iarnet.resource_types.catalog import find_type_by_image
@@ -91,7 +91,7 @@ async def _load_revision(store: Store, app: App) -> Revision:
             raise Conflict(f"The last deployment of {app.name} skipped components.", where=app.name, hint=hint)
         return revision
     source = await store.revisions.get_source(app.name, "")
-    if source is None or (found := await find_analysis(store, source, get_app_variables(app.settings))) is None:
+    if source is None or (found := await find_analysis(store, source, get_analysis_variables(app.settings))) is None:
         hint = f"Run `iarnet analyze {app.name}` or `iarnet deploy {app.name}` first."
         raise Conflict(f"Application {app.name!r} has no components yet.", where=app.name, hint=hint)
     scoped = tuple(scope_component_to_app(app.name, component, found.edges) for component in found.components)

@@ -17,6 +17,8 @@ COMPOSE_FILE, COMPOSE_PATH_SEPARATOR = "COMPOSE_FILE", "COMPOSE_PATH_SEPARATOR"
 DEFAULT_PATH_SEPARATOR = ":"
 COMPOSE_SETTINGS = (COMPOSE_FILE, COMPOSE_PATH_SEPARATOR, "COMPOSE_PROFILES")
 """Variables that configure the Compose project rather than a component."""
+COMMAND_PREFIX = "command:"
+"""Marks a component's `command` override among the variables of an analysis."""
 
 SECRET_ID_BYTES = 12
 SECRET_REFERENCE = re.compile(r"__secret_([0-9a-f]{24})__")
@@ -72,6 +74,19 @@ def get_app_variables(overrides: AppOverrides) -> dict[str, str]:
             raise InvalidInput(f"{key} cannot be set from the stored secret {name!r}.", where=key, hint=hint)
         variables[key.removeprefix(prefix)] = format_secret_reference(found[1])
     return variables
+
+
+def get_analysis_variables(overrides: AppOverrides) -> dict[str, str]:
+    """Return the inputs of an analysis: the application variables, and the commands that may choose an entry point.
+
+    The key of a command is `COMMAND_PREFIX` and the component's name, which is never a valid variable name.
+    """
+    commands = {
+        COMMAND_PREFIX + name: value
+        for key, value in overrides.values.items()
+        if (name := key.partition(".")[0]) and key == f"{name}.command" and f"{name}.add" not in overrides.values
+    }
+    return get_app_variables(overrides) | commands
 
 
 def compute_variables_digest(variables: Mapping[str, str]) -> str:

@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 
 from iarnet.models.app import AppOverrides
-from iarnet.models.variables import get_app_variables
+from iarnet.models.variables import get_analysis_variables
 from iarnet.models.workflow_io import AnalyzeRequest, ChangeRequest
 
 
@@ -29,7 +29,7 @@ def merge_overrides(overrides: AppOverrides, request: ChangeRequest) -> AppOverr
 
 def get_requested_variables(overrides: AppOverrides, request: AnalyzeRequest) -> dict[str, str]:
     """Return the application variables of an analysis: the stored ones, changed by the request."""
-    return get_app_variables(merge_overrides(overrides, ChangeRequest(**request.model_dump())))
+    return get_analysis_variables(merge_overrides(overrides, ChangeRequest(**request.model_dump())))
 
 
 def with_pending_overrides(request: ChangeRequest, stored: AppOverrides) -> ChangeRequest:

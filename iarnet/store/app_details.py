@@ -12,7 +12,7 @@ from iarnet.models.app_details import AppDetails
 from iarnet.models.deployment import Deployment
 from iarnet.models.instance import Instance
 from iarnet.models.traffic import Service
-from iarnet.models.variables import compute_variables_digest, get_app_variables
+from iarnet.models.variables import compute_variables_digest, get_analysis_variables
 from iarnet.models.volume import VolumeRecord
 from iarnet.store.database import Database
 from iarnet.store.instances import row_to_instance
@@ -131,7 +131,7 @@ def _read_analyses(connection: Connection, apps: Sequence[App]) -> dict[str, Ana
         (app.name, format_analysis_key(trees[app.name], digest))
         for app in apps
         if app.name in trees
-        for digest in ("", compute_variables_digest(get_app_variables(app.settings)))
+        for digest in ("", compute_variables_digest(get_analysis_variables(app.settings)))
     ]
     if not keys:
         return {}

@@ -12,7 +12,7 @@ class GoBuild:
     """Inputs of a Go Dockerfile.
 
     Attributes:
-        package: The main package, relative to the module.
+        package: The main package, or the files of one program, relative to the module.
         binary: The binary's name. It is installed as `/app/{binary}`, where `start` expects it.
         directory: The module directory, relative to the build context.
         needs_mod_init: The project has no `go.mod`.
@@ -24,7 +24,7 @@ class GoBuild:
     """
 
     version: str
-    package: str
+    package: tuple[str, ...]
     binary: str
     start: str
     directory: str = "."
@@ -108,7 +108,7 @@ def _build_command(build: GoBuild) -> list[str]:
         flags,
         "-o",
         GO_BINARY_PATH,
-        build.package,
+        *build.package,
     ]
 
 

@@ -7,6 +7,7 @@ from xml.etree.ElementTree import Element
 
 from iarnet.analysis.base import ProjectProfile, RepoFiles
 from iarnet.analysis.dockerfiles.dotnet import DotnetBuild, generate_dotnet_dockerfile
+from iarnet.analysis.ecosystems.entry_ranking import EntryPoint, Signal, select_entry_point
 from iarnet.analysis.ecosystems.evidence import EvidenceCollector
 from iarnet.analysis.ecosystems.manifests import find_line_number, join_path, list_file_names, read_xml
 from iarnet.analysis.ecosystems.profile_builder import (
@@ -66,15 +67,18 @@ class DotnetDetector:
     name = "dotnet"
 
     def detect(self, files: RepoFiles, root: str, start: str | None = None) -> ProjectProfile | None:
-        """Return the profile of the first project file in `root`; libraries and tests are not runnable."""
+        """Return the profile of the best project file in `root`; libraries and tests are not runnable."""
         project_files = sorted(
             name for name in list_file_names(files, root) if name.endswith(tuple(_LANGUAGE_BY_SUFFIX))
         )
         if not project_files:
             return None
-        evidence, manifest = EvidenceCollector(), join_path(root, project_files[0])
+        evidence = EvidenceCollector()
+        candidates = [_to_entry_point(files, join_path(root, name)) for name in project_files[:MAX_PROJECTS]]
+        named = [each for each in candidates if each.command.partition(" ")[2] in re.split(r"[\s/]", start or "")]
+        manifest = (select_entry_point(named or candidates, evidence) or candidates[0]).path
         document = read_xml(files, manifest, strict=True)
-        language = _LANGUAGE_BY_SUFFIX[project_files[0][project_files[0].rindex(".") :]]
+        language = _LANGUAGE_BY_SUFFIX[manifest[manifest.rindex(".") :]]
         dependencies = _dependencies(files, manifest, document)
         code = scan_sources(files, root, SOURCE_PATTERNS, ())
         entry = code.find(_ENTRY_POINT, [join_path(root, f"Program{suffix}") for suffix in SOURCE_PATTERNS.suffixes])
@@ -83,7 +87,7 @@ class DotnetDetector:
         )
         if not is_executable or any(name in dependencies for name in _TEST_PACKAGES):
             return build_library_profile(root, language, dependencies, evidence)
-        name = _property(document, "AssemblyName") or project_files[0].rpartition(".")[0]
+        name = _assembly_name(manifest, document)
         framework = match_framework(FRAMEWORKS, dependencies)
         context = _build_context(root, document)
         build = DotnetBuild(
@@ -110,6 +114,20 @@ class DotnetDetector:
             render_dockerfile=lambda port, env: generate_dotnet_dockerfile(replace(build, port=port, env=env)),
         )
         return build_project_profile(outline, evidence)
+
+
+def _to_entry_point(files: RepoFiles, manifest: str) -> EntryPoint:
+    """Return a project file as a candidate. The compiler finds its entry point, whatever the source file's name."""
+    document = read_xml(files, manifest)
+    dependencies = _dependencies(files, manifest, document)
+    runs = _is_executable(document, dependencies) and dependencies.keys().isdisjoint(_TEST_PACKAGES)
+    framework = match_framework(FRAMEWORKS, dependencies)
+    signal = Signal.NONE if not runs else Signal.SERVER if framework and framework.port else Signal.PROGRAM
+    return EntryPoint(manifest, f"dotnet {_assembly_name(manifest, document)}.dll", signal)
+
+
+def _assembly_name(manifest: str, document: Element | None) -> str:
+    return _property(document, "AssemblyName") or basename(manifest).rpartition(".")[0]
 
 
 def _component_kind(framework: FrameworkSpec | None) -> ComponentKind | None:

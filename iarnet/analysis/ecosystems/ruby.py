@@ -1,11 +1,23 @@
 """Detector for Ruby projects: Rails, Sinatra, other Rack applications, Sidekiq and scripts."""
 
 import re
+import shlex
 from dataclasses import replace
+from posixpath import dirname, normpath
 
 from iarnet.analysis.base import ProjectProfile, RepoFiles
 from iarnet.analysis.dockerfiles.ruby import RubyBuild, generate_ruby_dockerfile
-from iarnet.analysis.ecosystems import migration_commands
+from iarnet.analysis.ecosystems import migration_commands, start_commands
+from iarnet.analysis.ecosystems.entry_ranking import (
+    PROGRAM_NAMES,
+    EntryPoint,
+    Signal,
+    find_loose_server,
+    has_entry_name,
+    is_auxiliary_file,
+    restrict_listeners,
+    select_entry_point,
+)
 from iarnet.analysis.ecosystems.evidence import EvidenceCollector
 from iarnet.analysis.ecosystems.manifests import (
     find_line_number,
@@ -52,7 +64,18 @@ _READS_OTHER_FILES = re.compile(
 )
 """A Gemfile line that reads other files of the repository."""
 _RUBY_DIRECTIVE = re.compile(r"^\s{0,20}ruby\s{0,20}\(?\s{0,20}[\"'][^\d\n]{0,5}([\d.]{1,12})", re.MULTILINE)
-_ENTRY_FILES = ("app.rb", "main.rb", "server.rb", "application.rb", "bot.rb", "worker.rb", "index.rb")
+_SINATRA = re.compile(r"^[ \t]{0,20}require[ (]{1,9}[\"']sinatra(?:/base)?[\"']", re.MULTILINE)
+_SERVER = re.compile(
+    r"^(?:get|post|put|patch|delete)[ (]{1,9}[\"'%/]|^require[ (]{1,9}[\"']sinatra[\"']"
+    r"|^[^#\n]{0,200}(?:\brun!|TCPServer\.(?:new|open)|HTTPServer\.new|Handler\b[^\n]{0,40}\.run\b|RpcServer\.new)",
+    re.MULTILINE,
+)
+"""Classic Sinatra code, or a call that starts a server."""
+_SINATRA_CLASS = re.compile(r"^class ([A-Z][\w:]{0,80}) {0,9}< {0,9}Sinatra::(?:Base|Application)\b", re.MULTILINE)
+_PROGRAM = re.compile(
+    r"^(?:if [^\n]{0,20}(?:\$0|\$PROGRAM_NAME)|loop\b|while true\b|[\w:.]{1,80}\.run\b)", re.MULTILINE
+)
+_REQUIRE = re.compile(r"^[ \t]{0,20}require(?:_relative)?[ (]{1,9}[\"']([\w./-]{1,200})[\"']", re.MULTILINE)
 
 
 class RubyDetector:
@@ -61,20 +84,28 @@ class RubyDetector:
     name = "ruby"
 
     def detect(self, files: RepoFiles, root: str, start: str | None = None) -> ProjectProfile | None:
-        """Return the profile for a Gemfile, a `config.ru` or a conventional entry file, or None."""
+        """Return the profile for a Gemfile, a `config.ru` or a script that needs neither, or None."""
         file_names = list_file_names(files, root)
-        entry = next((name for name in _ENTRY_FILES if name in file_names), None)
-        bundled = "Gemfile" in file_names
-        if not (bundled or entry or ("config.ru" in file_names)):
+        words = [join_path(root, normpath(word)) for word in start_commands.split_command(start or "")]
+        script = next((path for path in words if path.endswith(".rb") and files.exists(path)), None)
+        names = ("Gemfile", "config.ru", *(f"{name}.rb" for name in PROGRAM_NAMES))
+        manifest = next((join_path(root, name) for name in names if name in file_names), script)
+        manifest = manifest or find_loose_server(
+            files, root, (".rb",), _SINATRA if "index.html" in file_names else _SERVER
+        )
+        if manifest is None:
             return None
-        evidence = EvidenceCollector()
-        manifest = join_path(root, "Gemfile" if bundled else entry or "config.ru")
+        evidence, bundled = EvidenceCollector(), "Gemfile" in file_names
         dependencies = _read_gems(files, manifest) if bundled else {}
         code = scan_sources(files, root, SOURCE_PATTERNS, ("Gemfile",))
-        framework = match_framework(FRAMEWORKS, dependencies) or (
-            FRAMEWORKS[2] if "sinatra" in _required_libraries(code) else None
-        )
-        default_start = _default_start_command(file_names, framework, entry, bundled=bundled)
+        framework = match_framework(FRAMEWORKS, dependencies) or (FRAMEWORKS[2] if code.find(_SINATRA) else None)
+        default_start = _framework_start_command(file_names, framework, bundled=bundled)
+        if script or not (start or default_start):
+            candidates = _list_entry_points(root, code, framework, "bundle exec " if bundled else "")
+            entry = None if start else select_entry_point(candidates, evidence)
+            restrict_listeners(code.facts, candidates, entry.path if entry else script or "")
+            sidekiq = ("bundle exec sidekiq", "Gemfile") if framework is FRAMEWORKS[-1] else None
+            default_start = (entry.command, entry.path.removeprefix(join_path(root, ""))) if entry else sidekiq
         if default_start is None and start is None:
             return build_library_profile(root, "ruby", dependencies, evidence) if bundled else None
         command, file = (start, manifest) if start else default_start or ("", manifest)
@@ -122,16 +153,38 @@ def _read_gems(files: RepoFiles, manifest: str) -> dict[str, int | None]:
     return {found[1]: line_number_at(text, found.start(1)) for found in find_regex_matches(_GEM, text)}
 
 
-def _required_libraries(code: ScannedSources) -> str:
-    return " ".join(
-        re.findall(r"require\s{0,20}\(?\s{0,20}[\"']([\w/-]{1,60})", "".join(list(code.texts.values())[:20]))
-    )
+def _list_entry_points(
+    root: str, code: ScannedSources, framework: FrameworkSpec | None, prefix: str
+) -> list[EntryPoint]:
+    """Return a candidate for each source file. A Sinatra class that nothing runs is started from the command line."""
+    candidates = []
+    for path, text in code.texts.items():
+        name, serves = path.removeprefix(join_path(root, "")), _SERVER.search(text)
+        command = f"ruby {shlex.quote(name)}" + (" -o 0.0.0.0 -p ${PORT:-4567}" if framework is FRAMEWORKS[2] else "")
+        if app_class := None if serves else _SINATRA_CLASS.search(text):
+            command = shlex.join(("ruby", "-r", f"./{name}", "-e", f"{app_class[1]}.run!"))
+        elif name.endswith(".ru"):
+            command, serves = (
+                f"rackup {shlex.quote(name)} -o 0.0.0.0 -p ${{PORT:-3000}}",
+                re.search(r"(?m)^run\b", text),
+            )
+        runs = _PROGRAM.search(text) or ("/" not in name and has_entry_name(name, PROGRAM_NAMES))
+        signal = Signal.SERVER if serves or app_class else Signal.PROGRAM if runs else Signal.NONE
+        imports = frozenset(
+            normpath(join_path(base, found[1].removesuffix(".rb") + ".rb"))
+            for found in find_regex_matches(_REQUIRE, text)
+            for base in (dirname(path), root, join_path(root, "lib"))
+        )
+        passive = not (serves or _PROGRAM.search(text)) and re.search(r"(?m)^(?:class|module) ", text) is not None
+        if not is_auxiliary_file(root, path):
+            candidates.append(EntryPoint(path, prefix + command, signal, imports, passive))
+    return candidates
 
 
-def _default_start_command(
-    file_names: frozenset[str], framework: FrameworkSpec | None, entry: str | None, *, bundled: bool
+def _framework_start_command(
+    file_names: frozenset[str], framework: FrameworkSpec | None, *, bundled: bool
 ) -> tuple[str, str] | None:
-    """Return the default start command and the file that it is derived from."""
+    """Return the start command of Rails or Rack and the file that it is derived from, or None."""
     prefix = "bundle exec " if bundled else ""
     if framework and framework.name == "rails":
         return (
@@ -143,11 +196,7 @@ def _default_start_command(
             f"{prefix}rackup config.ru -o 0.0.0.0 -p ${{PORT:-3000}}",
             "config.ru",
         )
-    if entry and framework and framework.name == "sinatra":
-        return f"{prefix}ruby {entry} -o 0.0.0.0 -p ${{PORT:-4567}}", entry
-    if entry:
-        return f"{prefix}ruby {entry}", entry
-    return ("bundle exec sidekiq", "Gemfile") if framework and framework.name == "sidekiq" else None
+    return None
 
 
 def _sidekiq_workers(outline: DetectedService, build: RubyBuild) -> tuple[ProjectProfile, ...]:

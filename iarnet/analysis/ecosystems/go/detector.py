@@ -11,6 +11,7 @@ from iarnet.analysis.dockerfiles.go import GO_BINARY_PATH, GoBuild, generate_go_
 from iarnet.analysis.ecosystems import start_commands
 from iarnet.analysis.ecosystems.config_file_ports import find_listener_in_config_files
 from iarnet.analysis.ecosystems.default_resources import estimate_resources
+from iarnet.analysis.ecosystems.entry_ranking import EntryPoint, Signal, is_auxiliary_file, select_entry_point
 from iarnet.analysis.ecosystems.evidence import EvidenceCollector
 from iarnet.analysis.ecosystems.go.embedded_frontend import EmbeddedFrontend, find_embedded_frontend
 from iarnet.analysis.ecosystems.go.serve_subcommand import find_serve_subcommand
@@ -107,7 +108,9 @@ class GoDetector:
         if not mains:
             return _library_profile(module, root, evidence)
         selected = (
-            [_declared_main_package(module, mains, start)] if start else _select_main_packages(files, module, mains)
+            [_declared_main_package(module, mains, start)]
+            if start
+            else _select_main_packages(files, module, mains, evidence)
         )
         profiles = [
             _service_profile(files, module, root, main, evidence if i == 0 else EvidenceCollector())
@@ -162,6 +165,7 @@ def _library_profile(module: GoModule, root: str, evidence: EvidenceCollector) -
 def _binary_name(module: GoModule, directory: str) -> str:
     """Return the binary name as `go build` derives it, without the module's major version suffix."""
     name = basename(re.sub(r"/v\d+$", "", module.name)) if directory == module.root else basename(directory)
+    name = name.removesuffix(".go")
     return re.sub(r"[^\w.-]", "-", re.sub(r"^v\d+$", "app", name)) or "app"
 
 
@@ -175,7 +179,9 @@ def _main_package(module: GoModule, directory: str) -> _MainPackage:
     )
 
 
-def _select_main_packages(files: RepoFiles, module: GoModule, mains: list[str]) -> list[_MainPackage]:
+def _select_main_packages(
+    files: RepoFiles, module: GoModule, mains: list[str], evidence: EvidenceCollector
+) -> list[_MainPackage]:
     """Return the main packages to deploy: servers first, then workers; a tool only if there is nothing else."""
     if len(mains) == 1:
         return [_main_package(module, mains[0])]
@@ -185,13 +191,25 @@ def _select_main_packages(files: RepoFiles, module: GoModule, mains: list[str]) 
         for directory in mains
     }
     is_worker = {directory: _WORKER_NAME.search(found[directory].name) is not None for directory in mains}
-    services = [f for f in mains if not _TOOL_NAME.search(found[f].name) and (is_server[f] or is_worker[f])]
+    file_of = {directory: _find_main_file(module, directory) for directory in mains}
+    primary = [
+        f for f in mains if not (_TOOL_NAME.search(found[f].name) or is_auxiliary_file(module.root, file_of[f]))
+    ]
+    services = [f for f in primary if is_server[f] or is_worker[f]]
+    services = services or [f for f in mains if is_server[f] and not _TOOL_NAME.search(found[f].name)][:1]
+    if not services:
+        candidates = {EntryPoint(file_of[f], found[f].start, Signal.PROGRAM): found[f] for f in primary or mains}
+        return [candidates[select_entry_point(list(candidates), evidence) or next(iter(candidates))]]
     services = [f for f in services if not _AGENT_NAME.search(found[f].name)] or services
     ranked = sorted(
-        services or mains[:1],
+        services,
         key=lambda f: (not is_server[f], is_worker[f], found[f].name not in _MAIN_NAMES, f.count("/"), f),
     )
     return [found[directory] for directory in ranked[:20]]
+
+
+def _find_main_file(module: GoModule, directory: str) -> str:
+    return next(path for path, text in module.packages[directory].items() if "func main()" in text)
 
 
 def _has_serve_command(main: _MainPackage) -> bool:
@@ -204,8 +222,8 @@ def _declared_main_package(module: GoModule, mains: list[str], start: str) -> _M
     words = start_commands.split_command(start)
     if words[:2] == ["go", "run"]:
         target = next((w for w in words[2:] if not w.startswith("-")), ".")
-        directory = normpath(join_path(module.root, dirname(target) if target.endswith(".go") else target))
-        main = _main_package(module, directory if directory in mains else mains[0])
+        path = normpath(join_path(module.root, target))
+        main = _main_package(module, next((f for f in (path, dirname(path) or ".") if f in mains), mains[0]))
         rest = words[words.index(target) + 1 :] if target in words else []
         return _MainPackage(main.directory, main.name, " ".join([main.start, *rest]), main.binary)
     executable = words[0] if words else ""
@@ -338,7 +356,8 @@ def _record_evidence(
     port: int | None,
     evidence: EvidenceCollector,
 ) -> None:
-    file, text = next((p, t) for p, t in module.packages[main.directory].items() if "func main()" in t)
+    file = _find_main_file(module, main.directory)
+    text = module.packages[main.directory][file]
     line = find_line_number(text, "func main()")
     evidence.add("language", "go", file if module.synthesized else join_path(module.root, "go.mod"))
     evidence.add("start_command", main.start, file, line, 0.9)
@@ -381,7 +400,8 @@ def _build_options(
     in_workspace: bool,
 ) -> GoBuild:
     inside = "." if module.root == context else module.root.removeprefix(join_path(context, ""))
-    package = "." if main.directory == module.root else "./" + main.directory.removeprefix(join_path(module.root, ""))
+    sources = module.packages[main.directory] if files.exists(main.directory) else (main.directory,)
+    package = tuple("." if p == module.root else "./" + p.removeprefix(join_path(module.root, "")) for p in sources)
     data = find_sqlite_directories(module, module.reachable_packages(main.directory))
     assets = tuple(name for name in _ASSET_DIRS if _has_assets(files, join_path(module.root, name)))
     assets += tuple(_referenced_config_files(files, module, module.reachable_packages(main.directory)))

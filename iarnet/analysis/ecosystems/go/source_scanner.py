@@ -149,6 +149,7 @@ def read_go_module(files: RepoFiles, root: str, evidence: EvidenceCollector) -> 
     )
     for file in list_source_files(files, root, (".go",), ("go.mod",)):
         _read_file(files, module, file)
+    _split_programs(module)
     used = _with_prefixes(module.import_paths(module.packages))
     for found in find_regex_matches(_REQUIRE, text):
         if not found[2] or found[1] in used:  # Without `go mod tidy`, direct dependencies are marked too.
@@ -168,7 +169,28 @@ def _read_loose_sources(files: RepoFiles, root: str) -> GoModule | None:
     for file in files.paths(root, 1):
         if file.endswith(".go") and not file.endswith("_test.go"):
             _read_file(files, module, file)
+    _split_programs(module)
     return module if module.main_packages() else None
+
+
+def _split_programs(module: GoModule) -> None:
+    """Make a package of each `func main` file of a directory that has several, keyed by the file's path.
+
+    `go build` rejects such a directory; its author runs `go run server.go`. The other files belong to each program.
+    """
+    for directory, texts in list(module.packages.items()):
+        mains = [
+            p for p, text in texts.items() if _is_main([text]) and not _CONDITIONAL.search(f"{p}\n{text[:2000]}")
+        ]
+        if len(mains) > 1:
+            shared = {path: text for path, text in module.packages.pop(directory).items() if not _is_main([text])}
+            module.packages |= {path: {path: texts[path]} | shared for path in mains[:20]}
+
+
+_CONDITIONAL = re.compile(
+    r"^//go:build |^// \+build |_(?:linux|windows|darwin|js|wasm|amd64|arm64)\.go$", re.MULTILINE
+)
+"""A build constraint, in a comment or in the file's name."""
 
 
 def _read_file(files: RepoFiles, module: GoModule, file: str) -> None:

@@ -10,6 +10,14 @@ from iarnet.analysis.base import ProjectProfile, RepoFiles
 from iarnet.analysis.dockerfiles.java import JavaBuild, generate_java_dockerfile, generate_war_dockerfile
 from iarnet.analysis.ecosystems import start_commands
 from iarnet.analysis.ecosystems.default_resources import estimate_resources
+from iarnet.analysis.ecosystems.entry_ranking import (
+    EntryPoint,
+    Signal,
+    find_reachable_files,
+    is_auxiliary_file,
+    restrict_listeners,
+    select_entry_point,
+)
 from iarnet.analysis.ecosystems.evidence import EvidenceCollector
 from iarnet.analysis.ecosystems.java.app_config import (
     find_log_and_upload_directories,
@@ -57,6 +65,7 @@ _FRAMEWORKS = (
     ("dropwizard", "io.dropwizard", 8080),
     ("ktor", "io.ktor", 8080),
 )
+_SELF_LAUNCHING = ("spring-boot", "quarkus", "micronaut", "vertx")
 _HEALTH_PATHS = {
     "spring-boot-starter-actuator": "/actuator/health", "quarkus-smallrye-health": "/q/health",
     "micronaut-management": "/health",
@@ -94,7 +103,13 @@ _CREATE_CONTEXT = re.compile(r"createContext\(\s*\"(/[\w/-]{1,60})\"")
 _MAPPING = re.compile(
     r"@(?:Get|Request)Mapping\(\s*(?:value\s*=\s*|path\s*=\s*)?\"(/[\w/-]{1,60})\"|@Path\(\"(/[\w/-]{1,60})\"\)"
 )
-_MAIN = re.compile(r"public\s+static\s+void\s+main\s*\(|^fun\s+main\s*\(", re.MULTILINE)
+_MAIN = re.compile(
+    r"^[^/*\n]{0,200}?\b(?:static\s{1,9}(?:(?:public|final)\s{1,9}){0,2}void\s{1,9}main\s{0,9}\(|(?P<kotlin>fun)\s{1,9}main\s{0,9}\()",
+    re.MULTILINE,
+)
+_SERVER_MAIN = re.compile(r"@SpringBootApplication|SpringApplication\.run|runApplication|Micronaut\.|@QuarkusMain")
+_JVM_NAME = re.compile(r"@file:JvmName\(\"(\w{1,80})\"")
+_KOTLIN_TYPE = re.compile(r"^(?:\w{1,20} ){0,3}(?:object|class) (\w{1,80})", re.MULTILINE)
 _PACKAGE = re.compile(r"^[ \t]*package[ \t]+([\w.]+)", re.MULTILINE)
 _HTML = re.compile(r"thymeleaf|freemarker|mustache|text/html|ModelAndView|<html", re.IGNORECASE)
 
@@ -124,8 +139,9 @@ class JavaDetector:
         if _uses_database_server(files, root):
             project.dependencies -= EMBEDDED_JAVA_DATABASES
         framework, default_port = _detect_framework(project)
-        cached, entry = files.memoize(f"java {root}", lambda: _scan_sources(files, root))
+        cached, mains = files.memoize(f"java {root}", lambda: _scan_sources(files, root))
         facts = cached.copy()
+        entry = _select_main_class(files, project, mains, facts, start, evidence)
         if project.war and entry is None and project.main_class is None and not project.modules:
             return _war_profile(files, project, framework, facts, start, evidence)
         if not _is_runnable(project, framework, entry) or is_library_module(files, project):
@@ -253,18 +269,69 @@ def _language(files: RepoFiles, root: str) -> str:
     return "kotlin" if paths and sum(path.endswith(".kt") for path in paths) * 2 > len(paths) else "java"
 
 
-def _scan_sources(files: RepoFiles, root: str) -> tuple[SourceScanResult, _MainClass | None]:
+def _scan_sources(files: RepoFiles, root: str) -> tuple[SourceScanResult, list[_MainClass]]:
     facts, entries = SourceScanResult(), []
     for path in list_source_files(files, root, (".java", ".kt"), ("pom.xml", "build.gradle", "build.gradle.kts")):
         text = files.text(path) or ""
         _scan_file(path, text, facts)
-        if found := next(find_regex_matches(_MAIN, text), None):
-            package = _PACKAGE.search(text)
-            name = basename(path).removesuffix(".java").replace(".kt", "Kt")
+        if found := _MAIN.search(text) if "main" in text and ("void main" in text or "fun main" in text) else None:
+            package, name = _PACKAGE.search(text), _get_class_name(path, text, found)
             qualified = f"{package[1]}.{name}" if package else name
             entries.append(_MainClass(qualified, path, line_number_at(text, found.start())))
     scan_java_app_config(files, root, facts)
-    return facts, min(entries, key=lambda e: (e.file.count("/"), e.file), default=None)
+    return facts, entries
+
+
+def _get_class_name(path: str, text: str, main: re.Match[str]) -> str:
+    """Return the class that a `main` function compiles to. See https://kotlinlang.org/docs/java-to-kotlin-interop.html."""
+    stem = basename(path).rpartition(".")[0]
+    if not main["kotlin"]:
+        return stem
+    if "@JvmStatic" in text[max(0, main.start() - 80) : main.end()]:
+        return str([stem, *_KOTLIN_TYPE.findall(text[: main.end()])][-1])
+    return found[1] if (found := _JVM_NAME.search(text)) else f"{stem[:1].upper()}{stem[1:]}Kt"
+
+
+def _select_main_class(
+    files: RepoFiles,
+    project: JavaProject,
+    mains: list[_MainClass],
+    facts: SourceScanResult,
+    start: str | None,
+    evidence: EvidenceCollector,
+) -> _MainClass | None:
+    """Return the main class that the command or the build file names, else the best one, and keep its listeners."""
+    if len(mains) < 2:
+        return next(iter(mains), None)
+    paths = {basename(p).partition(".")[0]: p for p in list_source_files(files, project.root, (".java", ".kt"), ())}
+    by_file, listening = {main.file: main for main in mains}, {each.file for each in facts.listeners}
+    graph = {
+        path: frozenset(
+            paths[word] for word in re.findall(r"\b[A-Z]\w{0,80}", files.text(path) or "") if word in paths
+        )
+        for path in paths.values()
+    }
+    named = [main for name in (*(start or "").split(), project.main_class) for main in mains if main.name == name]
+    launchers = [main for main in mains if _SERVER_MAIN.search(files.text(main.file) or "")]
+    eligible = named[:1] or launchers or [m for m in mains if not is_auxiliary_file(project.root, m.file)] or mains
+    programs = [
+        EntryPoint(
+            main.file,
+            _format_class_command(main.name),
+            Signal.SERVER if reached & listening else Signal.PROGRAM,
+            frozenset(reached),
+        )
+        for main in eligible
+        for reached in (find_reachable_files(graph, main.file),)
+    ]
+    best = select_entry_point(programs, EvidenceCollector() if launchers else evidence) or programs[0]
+    if not launchers and all(each.file in graph for each in facts.listeners):
+        restrict_listeners(facts, programs, best.path)
+    return by_file[best.path]
+
+
+def _format_class_command(name: str) -> str:
+    return f"java -cp 'app.jar:lib/*' {name}"
 
 
 def _scan_file(path: str, text: str, facts: SourceScanResult) -> None:
@@ -397,9 +464,12 @@ def _build_options(
     layout = "quarkus" if framework == "quarkus" else "jar" if project.executable else "classes"
     main = project.main_class or (entry.name if entry else "")
     main = main or ("io.vertx.core.Launcher" if framework == "vertx" else "")
-    default_start = {"quarkus": "java -jar quarkus-run.jar", "jar": "java -jar app.jar"}.get(
-        layout, f"java -cp 'app.jar:lib/*' {main}"
-    )
+    default_start = {"quarkus": "java -jar quarkus-run.jar", "jar": "java -jar app.jar"}.get(layout, "")
+    # Only a framework's plugin finds the main class by itself; any other JAR lacks `Main-Class` unless it is set.
+    if not default_start or (entry and not project.main_class and framework not in _SELF_LAUNCHING):
+        default_start = _format_class_command(main)
+    if entry and start == _format_class_command(entry.name):
+        default_start = start
     directory = "." if project.root == project.context else project.root.removeprefix(join_path(project.context, ""))
     return JavaBuild(
         version=project.version,

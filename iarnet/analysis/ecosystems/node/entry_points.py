@@ -1,12 +1,25 @@
 """Selection of the entry point of a Node.js package, and resolution of its start script."""
 
 import re
+import shlex
 from dataclasses import dataclass, field, replace
-from posixpath import normpath
+from posixpath import dirname, normpath
 
 from iarnet.analysis.base import RepoFiles
 from iarnet.analysis.directory_roles import has_manifest
 from iarnet.analysis.dockerfiles import static_site
+from iarnet.analysis.ecosystems.entry_ranking import (
+    PROGRAM_NAMES,
+    EntryPoint,
+    Signal,
+    find_loose_server,
+    find_reachable_files,
+    has_entry_name,
+    is_auxiliary_file,
+    restrict_listeners,
+    select_entry_point,
+)
+from iarnet.analysis.ecosystems.evidence import EvidenceCollector
 from iarnet.analysis.ecosystems.manifests import find_line_number, get_nested_string, join_path, list_file_names
 from iarnet.analysis.ecosystems.node.frameworks import (
     BUNDLERS,
@@ -20,14 +33,15 @@ from iarnet.analysis.ecosystems.node.frameworks import (
 )
 from iarnet.analysis.ecosystems.node.manifests import NodeProject, has_workspaces
 from iarnet.analysis.ecosystems.node.monorepo_apps import MonorepoApp, is_nx_library, list_monorepo_apps
+from iarnet.analysis.ecosystems.node.source_scanner import SCRIPT_SUFFIXES, find_relative_imports, read_node_sources
 from iarnet.analysis.ecosystems.scan_results import SourceScanResult
+from iarnet.analysis.ecosystems.start_commands import split_command
 
-_ENTRY_FILES = tuple(
-    f"{prefix}{name}.{suffix}"
-    for suffix in ("js", "mjs", "cjs", "ts", "mts")
-    for prefix in ("", "src/", "server/", "app/")
-    for name in ("index", "server", "app", "main", "bot", "worker")
-)
+_PROGRAM_DIRS = ("", "src", "server", "app")
+"""Where a conventional name marks a program. Elsewhere, such a file is often a script for the browser."""
+_SERVER_CALL = re.compile(r"createServer\(|\.listen\(\s{0,9}(?:\d|process\.env|\w{0,30}(?i:port))")
+_EXPORT = re.compile(r"^(?:export\b|module\.exports\b|exports\.)", re.MULTILINE)
+_TOP_LEVEL_CALL = re.compile(r"^(?:await |void |if \()?[\w.]{1,80}[( ]?(?:\(|===)|^\S.{0,80}\.listen\(", re.MULTILINE)
 _PREVIEW_COMMAND = re.compile(
     r"(?:npx )?(?:serve\b|vite preview|http-server|astro preview|gatsby serve|docusaurus serve)"
 )
@@ -72,11 +86,30 @@ class NodeProcess:
 
 def infer_project_without_manifest(files: RepoFiles, root: str, start: str | None) -> NodeProject | None:
     """Return a project for a plain Node.js server that has no `package.json`, or None."""
-    entry = next((name for name in _ENTRY_FILES[:24] if name in list_file_names(files, root)), None)
-    if entry is None or "index.html" in list_file_names(files, root):
-        return None
-    serves = re.search(r"createServer|require\(|\.listen\(", files.text(join_path(root, entry)) or "")
-    return NodeProject(root, root, {}) if start or serves else None
+    file_names = list_file_names(files, root)
+    named = [name for name in file_names if name.endswith(SCRIPT_SUFFIXES) and has_entry_name(name, PROGRAM_NAMES)]
+    runs = any(
+        start or re.search(r"createServer|require\(|\.listen\(", files.text(join_path(root, n)) or "") for n in named
+    )
+    found = "index.html" not in file_names and (runs or find_loose_server(files, root, SCRIPT_SUFFIXES, _SERVER_CALL))
+    return NodeProject(root, root, {}) if found or _find_started_file(files, root, start or "") else None
+
+
+def _find_started_file(files: RepoFiles, root: str, command: str) -> str | None:
+    """Return the file that a command such as `node shop.js` runs."""
+    words = split_command(command)
+    paths = (join_path(root, normpath(word)) for word in words[1:] if words[0] in ("node", "tsx", "bun"))
+    return next((path for path in paths if path.endswith(SCRIPT_SUFFIXES) and files.exists(path)), None)
+
+
+def restrict_listeners_to_command(
+    files: RepoFiles, project: NodeProject, facts: SourceScanResult, command: str
+) -> None:
+    """Drop the listeners of the package's other programs, if the command names the file that it runs."""
+    if len({each.file for each in facts.listeners}) > 1 and (
+        path := _find_started_file(files, project.root, command)
+    ):
+        restrict_listeners(facts, _list_entry_points(files, project, facts), path)
 
 
 def process_from_command(project: NodeProject, start: str) -> NodeProcess:
@@ -84,7 +117,8 @@ def process_from_command(project: NodeProject, start: str) -> NodeProcess:
     found = re.fullmatch(r"(?:npm|pnpm|yarn|bun)\s+(?:run\s+)?([\w:.-]+)", start.strip())
     script = found[1] if found and found[1] in project.scripts else None
     run = resolve_package_script(project, script) if script else start
-    return NodeProcess(start, run, project.manifest_path, script=script)
+    missing = {"tsx"}.intersection(split_command(run)[:1]) - project.all_dependencies
+    return NodeProcess(start, run, project.manifest_path, script=script, extra_packages=tuple(missing))
 
 
 def process_from_monorepo_app(files: RepoFiles, app: MonorepoApp) -> NodeProcess:
@@ -100,7 +134,11 @@ def process_from_monorepo_app(files: RepoFiles, app: MonorepoApp) -> NodeProcess
 
 
 def find_main_process(
-    files: RepoFiles, project: NodeProject, framework: NodeFramework | None, facts: SourceScanResult
+    files: RepoFiles,
+    project: NodeProject,
+    framework: NodeFramework | None,
+    facts: SourceScanResult,
+    evidence: EvidenceCollector,
 ) -> NodeProcess | None:
     """Return the package's main process, or None for a library or the root of a monorepo.
 
@@ -118,7 +156,7 @@ def find_main_process(
         and (framework.name not in BUNDLERS or lacks_production_start_script(project) or not facts.listeners)
     ):
         return _framework_process(files, project, framework, facts)
-    return _script_process(files, project) or _entry_file_process(files, project, facts)
+    return _script_process(files, project) or _entry_file_process(files, project, facts, evidence)
 
 
 def _is_component_library(project: NodeProject) -> bool:
@@ -251,28 +289,62 @@ _RUNTIME_COMMAND = re.compile(r"(?:^|&& ?)(?:node|ts-node|tsx|babel-node|bun) ")
 _DEV_SCRIPT_NAME = re.compile(r"dev|test|watch|lint|build|seed|migrat|debug")
 
 
-def _entry_file_process(files: RepoFiles, project: NodeProject, facts: SourceScanResult) -> NodeProcess | None:
-    """Return the process for `main` or a conventional entry file; in a library, the one that opens a port."""
-    main = get_nested_string(project.package, "main") or get_nested_string(project.package, "module")
-    listed = [normpath(main), normpath(f"{main}.js"), normpath(f"{main}/index.js")] if main else []
-    inside = [name for name in (*listed, *_ENTRY_FILES) if not name.startswith("..")]
-    found = [name for name in inside if files.exists(join_path(project.root, name))]
-    listening_files = {listener.file for listener in facts.listeners}
-    entry = (
-        found[0]
-        if found and (_is_runnable(files, project) or join_path(project.root, found[0]) in listening_files)
-        else None
-    )
-    if entry is None and _is_only_package(files, project):
-        entry = next((name for name in found if join_path(project.root, name) in listening_files), None)
+def _entry_file_process(
+    files: RepoFiles, project: NodeProject, facts: SourceScanResult, evidence: EvidenceCollector
+) -> NodeProcess | None:
+    """Return the process for the best entry file; in a library, only for one that starts a server.
+
+    `main` comes first if it exists, unless it is a module that leaves starting the server to another file.
+    """
+    name = get_nested_string(project.package, "main") or get_nested_string(project.package, "module") or ".."
+    listed = [normpath(name + suffix) for suffix in ("", ".js", "/index.js")]
+    main = next((p for n in listed if not n.startswith("..") and files.exists(p := join_path(project.root, n))), None)
+    candidates = _list_entry_points(files, project, facts)
+    graph, servers = {c.path: c.imports for c in candidates}, {each.file for each in facts.listeners}
+
+    def serves(path: str) -> bool:
+        return not servers.isdisjoint(find_reachable_files(graph, path))
+
+    entry = main if main and (main not in graph or serves(main) or not servers) else None
+    if entry is None:
+        best = select_entry_point([c for c in candidates if not is_auxiliary_file(project.root, c.path)], evidence)
+        starts = best and (has_entry_name(best.path) or not best.passive) and (serves(best.path) or not main)
+        entry = best.path if best and starts else main
     if entry is None:
         return None
-    if project.manager == "bun":
-        return NodeProcess(f"bun {entry}", f"bun {entry}", join_path(project.root, entry))
-    typed = entry.endswith("ts")
-    run = f"{'tsx' if typed else 'node'} {entry}"
-    extra_packages = ("tsx",) if typed and "tsx" not in project.all_dependencies else ()
-    return NodeProcess(run, run, join_path(project.root, entry), extra_packages=extra_packages)
+    is_application = _PUBLISHING_FIELDS.isdisjoint(project.package) or _is_only_package(files, project)
+    is_obvious = entry in servers and (entry == main or (not main and _has_program_name(project, entry)))
+    if not (_is_runnable(files, project) or is_obvious or (is_application and entry != main and serves(entry))):
+        return None
+    return replace(process_from_command(project, _format_file_command(project, entry)), file=entry)
+
+
+def _list_entry_points(files: RepoFiles, project: NodeProject, facts: SourceScanResult) -> list[EntryPoint]:
+    """Return a candidate for each script. A script that uses a queue, scheduler or bot library is a program."""
+    texts = {path: text for path, text in read_node_sources(files, project.root) if path.endswith(SCRIPT_SUFFIXES)}
+    listening = {each.file for each in facts.listeners if each.port or each.env_var or each.port_symbol is None}
+    consumers = [
+        f"{quote}{name}{quote}" for name in project.dependencies & set(_CONSUMER_LIBRARIES) for quote in "'\""
+    ]
+    candidates = []
+    for path, text in texts.items():
+        serves = path in listening or (_SERVER_CALL.search(text) is not None and ".listen(" in text)
+        passive = bool(_EXPORT.search(text)) and not (serves and _TOP_LEVEL_CALL.search(text))
+        runs = _has_program_name(project, path) or (not passive and any(name in text for name in consumers))
+        signal = Signal.SERVER if serves else Signal.PROGRAM if runs else Signal.NONE
+        imports = find_relative_imports(path, text, texts)
+        candidates.append(EntryPoint(path, _format_file_command(project, path), signal, imports, passive))
+    return candidates
+
+
+def _has_program_name(project: NodeProject, path: str) -> bool:
+    directory = dirname(path.removeprefix(join_path(project.root, "")))
+    return directory in _PROGRAM_DIRS and has_entry_name(path, PROGRAM_NAMES)
+
+
+def _format_file_command(project: NodeProject, path: str) -> str:
+    runtime = "bun" if project.manager == "bun" else "tsx" if path.endswith("ts") else "node"
+    return shlex.join((runtime, path.removeprefix(join_path(project.root, ""))))
 
 
 def _is_runnable(files: RepoFiles, project: NodeProject) -> bool:

@@ -1,13 +1,15 @@
 """Regex-based scanning of JavaScript and TypeScript for environment variables, listeners, routes and HTML."""
 
 import re
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from dataclasses import replace
+from posixpath import dirname, normpath
 
 from iarnet.analysis.base import RepoFiles
 from iarnet.analysis.ecosystems.manifests import (
     find_regex_matches,
     has_regex_match,
+    join_path,
     line_number_at,
     list_source_files,
 )
@@ -20,20 +22,8 @@ from iarnet.analysis.ecosystems.scan_results import (
     resolve_listener_ports,
 )
 
-SOURCE_SUFFIXES = (
-    ".js",
-    ".mjs",
-    ".cjs",
-    ".ts",
-    ".mts",
-    ".cts",
-    ".jsx",
-    ".tsx",
-    ".vue",
-    ".svelte",
-    ".astro",
-    "bin/www",
-)
+SCRIPT_SUFFIXES = (".js", ".mjs", ".cjs", ".ts", ".mts", ".cts", "bin/www")
+SOURCE_SUFFIXES = (*SCRIPT_SUFFIXES, ".jsx", ".tsx", ".vue", ".svelte", ".astro")
 _MAX_SOURCE_CHARS = 200_000
 _TOOLING_FILE = re.compile(
     r"\.min\.js$|\b(?:playwright|cypress|vite|vitest|jest|karma|webpack|eslint|rollup)[\w.]{0,40}\.[cm]?[jt]s$"
@@ -96,7 +86,7 @@ _HTML = re.compile(
 def scan_node_sources(files: RepoFiles, root: str, *, fastify: bool) -> SourceScanResult:
     """Return the facts in the sources below `root`. With `fastify`, a server without a host binds to loopback."""
     facts = SourceScanResult()
-    texts = list(_read_sources(files, root))
+    texts = list(read_node_sources(files, root))
     versioned = any("enableVersioning" in text for _, text in texts)
     prefixes = (found[1].strip("/") for _, text in texts for found in find_regex_matches(_GLOBAL_PREFIX, text))
     prefix = next((f"/{prefix}" for prefix in prefixes), "")
@@ -117,7 +107,7 @@ def scan_node_sources(files: RepoFiles, root: str, *, fastify: bool) -> SourceSc
 def find_imported_packages(files: RepoFiles, root: str, packages: set[str]) -> frozenset[str]:
     """Return the subset of `packages` that the code imports at run time, ignoring type-only imports."""
     candidates = {name for name in packages if not name.startswith("@types/")}
-    texts = [text for _, text in _read_sources(files, root)] if candidates else []
+    texts = [text for _, text in read_node_sources(files, root)] if candidates else []
     return frozenset(found[1] for text in texts for found in find_regex_matches(_RUNTIME_IMPORT, text)) & candidates
 
 
@@ -125,6 +115,19 @@ _RUNTIME_IMPORT = re.compile(
     r"(?:\brequire\(|^import\s(?!type\b)(?:[^;'\"]{1,300}\bfrom\s)?)\s{0,9}[\"']((?:@[\w.-]{1,60}/)?[\w.-]{1,80})",
     re.MULTILINE,
 )
+
+
+def find_relative_imports(path: str, text: str, known: Collection[str]) -> frozenset[str]:
+    """Return the `known` files that a file imports by a relative path. TypeScript imports `a.ts` as `./a.js`."""
+    targets = (normpath(join_path(dirname(path), found[1])) for found in find_regex_matches(_RELATIVE_IMPORT, text))
+    stems = {re.sub(r"\.[cm]?[jt]s$", "", target) for target in targets}
+    paths = (
+        name + suffix for stem in stems for name in (stem, join_path(stem, "index")) for suffix in SCRIPT_SUFFIXES
+    )
+    return frozenset(each for each in paths if each in known)
+
+
+_RELATIVE_IMPORT = re.compile(r"\b(?:require|import|from)[\s(]{0,9}[\"'](\.\.?(?:/[\w./-]{0,200})?)[\"']")
 
 
 def _resolve_port(expression: str, text: str, depth: int = 3) -> tuple[int | None, str | None, str | None]:
@@ -155,7 +158,8 @@ def _config_port_variable(pattern: str) -> str | None:
     return found[1] if found and "PORT" in found[1] else None
 
 
-def _read_sources(files: RepoFiles, root: str) -> Iterator[tuple[str, str]]:
+def read_node_sources(files: RepoFiles, root: str) -> Iterator[tuple[str, str]]:
+    """Yield the path and the text, without comment lines, of each source file that the service may execute."""
     for path in list_source_files(files, root, SOURCE_SUFFIXES, ("package.json",)):
         text = files.text(path)
         if text and len(text) <= _MAX_SOURCE_CHARS and not _TOOLING_FILE.search(path):

@@ -14,6 +14,7 @@ from iarnet.analysis.directory_roles import MANIFEST_NAMES
 from iarnet.analysis.dockerfiles.python import PythonBuild, generate_python_dockerfile
 from iarnet.analysis.ecosystems import start_commands
 from iarnet.analysis.ecosystems.default_resources import estimate_resources
+from iarnet.analysis.ecosystems.entry_ranking import find_loose_server
 from iarnet.analysis.ecosystems.evidence import EvidenceCollector
 from iarnet.analysis.ecosystems.manifests import (
     find_line_number,
@@ -68,6 +69,8 @@ from iarnet.models.component import ComponentKind
 
 _FRAMEWORKS = ("django", "streamlit", "gradio", "python-fasthtml", "fastapi", "litestar", "quart", "sanic", "flask",
                "dash", "falcon", "bottle", "aiohttp", "tornado", "starlette", "celery", "dramatiq", "rq")  # fmt: skip
+_FRAMEWORK_IMPORT = re.compile(rf"^(?:from|import) (?:{'|'.join(SERVER_PORTS)})\b", re.MULTILINE)
+_SERVER_CODE = re.compile(rf"{_FRAMEWORK_IMPORT.pattern}|serve_forever\(", re.MULTILINE)
 
 
 @dataclass
@@ -117,8 +120,13 @@ class PythonDetector:
         has_manifest = any(
             name in MANIFESTS or (name.startswith("requirements") and name.endswith(".txt")) for name in file_names
         )
-        has_entry_file = any(name in ENTRY_FILES for name in file_names)
-        has_python_command = _is_python_command(start or "") and any(name.endswith(".py") for name in file_names)
+        has_entry_file = not file_names.isdisjoint(ENTRY_FILES) or find_loose_server(
+            files, root, (".py",), _FRAMEWORK_IMPORT if "index.html" in file_names else _SERVER_CODE
+        )
+        has_python_command = _is_python_command(start or "") and any(
+            name.endswith(".py")
+            for name in (*file_names, *(w for w in (start or "").split() if files.exists(join_path(root, w))))
+        )
         if not (has_manifest or has_entry_file or has_python_command) or (
             start and not (has_manifest or has_python_command) and file_names & _OTHER_MANIFESTS
         ):
@@ -213,7 +221,10 @@ def _select_processes(files: RepoFiles, scan: _ProjectScan, start: str | None) -
 
     if start is None and (space := read_huggingface_space_config(files, scan.root)):
         return [process_from_command(space.start, scan.modules, scan.root, space.sdk)]
-    processes = find_python_entry_points(files, scan.root, scan.modules, scan.project.dependencies, port_for)
+    evidence = scan.evidence if start is None else EvidenceCollector()
+    processes = find_python_entry_points(
+        files, scan.root, scan.modules, scan.project.dependencies, port_for, evidence
+    )
     if start is None:
         return processes or _console_script(files, scan)
     framework = processes[0].framework if processes else _declared_framework(scan.project)
@@ -276,6 +287,7 @@ def _service_profile(files: RepoFiles, scan: _ProjectScan, process: PythonProces
     within = _process_files(files, scan, process)
     facts = scan.merged_facts(within)
     listener = find_primary_listener(facts, process.file if process.binds_in_code else None)
+    listener = listener or (find_primary_listener(facts) if within else None)
     port, protocol = _select_port(process, listener, lambda: find_readme_port(files, scan.root))
     env_values = _port_env_values(process, port, listener if process.binds_in_code else None)
     _warn_about_syntax_errors(

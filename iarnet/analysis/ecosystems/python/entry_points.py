@@ -1,22 +1,32 @@
 """Discovery of the entry points of a Python project, and their start commands."""
 
 import re
+import shlex
 from collections.abc import Callable, Collection, Iterable
 from posixpath import basename, dirname
 
 from iarnet.analysis.base import RepoFiles
 from iarnet.analysis.ecosystems import migration_commands, start_commands
+from iarnet.analysis.ecosystems.entry_ranking import (
+    ENTRY_NAMES,
+    EntryPoint,
+    Signal,
+    find_reachable_files,
+    has_entry_name,
+    is_auxiliary_file,
+    rank_entry_path,
+    select_entry_point,
+)
+from iarnet.analysis.ecosystems.evidence import EvidenceCollector
 from iarnet.analysis.ecosystems.manifests import find_line_number, join_path
+from iarnet.analysis.ecosystems.python.import_graph import find_direct_imports
 from iarnet.analysis.ecosystems.python.module_names import resolve_module_name, strip_root_prefix
 from iarnet.analysis.ecosystems.python.module_parser import PythonAppObject, PythonModule
 from iarnet.analysis.ecosystems.python.process import PythonProcess
 from iarnet.analysis.ecosystems.python.queue_workers import find_queue_workers
 from iarnet.models.component import ComponentKind
 
-ENTRY_FILES = (
-    "main.py", "app.py", "server.py", "run.py", "wsgi.py", "asgi.py", "api.py", "web.py", "manage.py", "__main__.py",
-    "application.py", "bot.py", "worker.py", "start.py", "streamlit_app.py", "Home.py", "index.py",
-)  # fmt: skip
+ENTRY_FILES = tuple(f"{name}.py" for name in ENTRY_NAMES)
 _ASGI_FRAMEWORKS = ("fastapi", "starlette", "litestar", "quart", "fasthtml")
 _WSGI_FRAMEWORKS = ("flask", "falcon", "bottle", "dash")
 SERVER_PORTS = {"fastapi": 8000, "starlette": 8000, "litestar": 8000, "quart": 8000, "flask": 8000, "falcon": 8000,
@@ -35,19 +45,32 @@ PortResolver = Callable[[str], int]
 
 
 def find_python_entry_points(
-    files: RepoFiles, root: str, modules: list[PythonModule], dependencies: Iterable[str], port_for: PortResolver
+    files: RepoFiles,
+    root: str,
+    modules: list[PythonModule],
+    dependencies: Iterable[str],
+    port_for: PortResolver,
+    evidence: EvidenceCollector,
 ) -> list[PythonProcess]:
     """Return the main process first, then queue workers and dashboards.
 
-    `port_for(framework)` supplies the port for generated server commands.
+    `port_for(framework)` supplies the port for generated server commands. A server among the examples and tools is
+    the main process only if the project has nothing else that keeps running.
     """
     packages = set(dependencies)
-    main = (
-        _django_process(files, root, modules, packages, port_for)
-        or _web_app_process(root, files, modules, packages, port_for)
-        or _streamlit_process(files, root, modules, port_for)
-        or _script_process(root, modules)
-    )
+
+    def find_main(among: list[PythonModule], evidence: EvidenceCollector) -> PythonProcess | None:
+        return (
+            _web_app_process(root, files, among, packages, port_for, evidence)
+            or _streamlit_process(files, root, among, port_for)
+            or _script_process(root, among, evidence)
+        )
+
+    primary = [module for module in modules if not is_auxiliary_file(root, module.path)]
+    main = _django_process(files, root, modules, packages, port_for) or find_main(primary, evidence)
+    if main is None or main.kind == "job":
+        fallback = find_main(modules, EvidenceCollector())
+        main = fallback if fallback and fallback.listens else main
     others = find_queue_workers(files, root, modules, packages)
     if main and main.listens and main.framework not in _HTML_FRAMEWORKS:
         dashboard = _streamlit_process(files, root, modules, port_for) or _gradio_process(root, modules, main)
@@ -258,18 +281,32 @@ def _has_static_root(modules: list[PythonModule]) -> bool:
 
 
 def _web_app_process(
-    root: str, files: RepoFiles, modules: list[PythonModule], dependencies: set[str], port_for: PortResolver
+    root: str,
+    files: RepoFiles,
+    modules: list[PythonModule],
+    dependencies: set[str],
+    port_for: PortResolver,
+    evidence: EvidenceCollector,
 ) -> PythonProcess | None:
-    found = [(m, app) for m in modules for app in m.apps if app.framework not in ("celery", "gradio")]
-    if not found:
+    found = {m.path: (m, app) for m in modules if (app := _select_web_app(m))}
+    candidates = [
+        EntryPoint(
+            path,
+            _server_command(root, files, module, app, dependencies, port_for(app.framework)),
+            Signal.SERVER,
+            find_direct_imports(root, path, module.text),
+            app.factory,
+        )
+        for path, (module, app) in found.items()
+    ]
+    if (entry := select_entry_point(candidates, evidence)) is None:
         return None
-    module, app = min(found, key=lambda pair: _application_rank(root, *pair))
+    (module, app), start = found[entry.path], entry.command
     if launcher := _launcher_script(root, module, modules):
         file = join_path(root, launcher)
         return PythonProcess(
             f"python {launcher}", app.framework, _server_kind(app.framework), file, listens=True, binds_in_code=True
         )
-    start = _server_command(root, files, module, app, dependencies, port_for(app.framework))
     uses_server = not start.startswith("python")
     kind: ComponentKind = "web" if app.framework in _HTML_FRAMEWORKS else "api"
     command_packages = _command_packages(start_commands.split_command(start))
@@ -295,25 +332,11 @@ def _launcher_script(root: str, module: PythonModule, modules: list[PythonModule
     )
 
 
-def _application_rank(
-    root: str, module: PythonModule, app: PythonAppObject
-) -> tuple[int, bool, int, int, tuple[str, tuple[int, ...]]]:
-    name = basename(module.path)
-    order = ENTRY_FILES.index(name) if name in ENTRY_FILES else len(ENTRY_FILES)
-    depth = module.path.count("/")
-    serves = 0 if app.name in ("app", "application", "server", "api", "create_app") else 1
-    return (
-        depth if order == len(ENTRY_FILES) else min(depth, 2),
-        app.factory,
-        order,
-        serves,
-        _highest_number_first(module.path),
-    )
-
-
-def _highest_number_first(path: str) -> tuple[str, tuple[int, ...]]:
-    """Return a sort key that puts `part2/app.py` before `part1/app.py`, as later parts build on earlier ones."""
-    return re.sub(r"\d{1,9}", "0", path), tuple(-int(number) for number in re.findall(r"\d{1,9}", path))
+def _select_web_app(module: PythonModule) -> PythonAppObject | None:
+    """Return the module's web application: an object before a factory, and then a conventional name."""
+    apps = [app for app in module.apps if app.framework not in ("celery", "gradio")]
+    names = ("app", "application", "server", "api", "create_app")
+    return min(apps, key=lambda app: (app.factory, app.name not in names), default=None)
 
 
 def _server_command(
@@ -342,7 +365,7 @@ def _streamlit_process(
     ]
     if not pages:
         return None
-    page = min(pages, key=lambda m: _entry_rank(m.path))
+    page = min(pages, key=lambda m: rank_entry_path(m.path))
     path = _readme_streamlit_file(files, root) or page.path
     options = f"--server.address 0.0.0.0 --server.port {port_for('streamlit')} --server.headless true"
     start = f"streamlit run {strip_root_prefix(root, path)} {options}"
@@ -367,25 +390,46 @@ def _gradio_process(root: str, modules: list[PythonModule], main: PythonProcess)
     """Return a standalone Gradio UI next to the server, unless the server mounts it."""
     if any("mount_gradio_app" in module.text for module in modules):
         return None
-    return _script_process(root, [m for m in modules if m.path != main.file and m.is_main and _launches_gradio(m)])
+    found = [m for m in modules if m.path != main.file and m.is_main and _launches_gradio(m)]
+    return _script_process(root, found, EvidenceCollector())
 
 
-def _script_process(root: str, modules: list[PythonModule]) -> PythonProcess | None:
-    """Return a directly executed file: one that serves, launches Gradio, or has a main guard or conventional name."""
-    found = [m for m in modules if _starts_server(m) or m.is_main or basename(m.path) in ENTRY_FILES]
-    if not found:
+def _script_process(root: str, modules: list[PythonModule], evidence: EvidenceCollector) -> PythonProcess | None:
+    """Return a directly executed file: one that serves, or has a main guard, a loop or a conventional name."""
+    active = {
+        m.path for m in modules if m.is_main or _TOP_LEVEL_CALL.search(m.text) or _TOP_LEVEL_LOOP.search(m.text)
+    }
+    runs = {m.path for m in modules if m.is_main or _TOP_LEVEL_LOOP.search(m.text)} | set(
+        filter(has_entry_name, active)
+    )
+    runs = runs or {m.path for m in modules if has_entry_name(m.path)}
+    candidates = [
+        EntryPoint(
+            m.path,
+            f"python -m {_dotted_name(root, m)}"
+            if m.relative
+            else f"python {shlex.quote(strip_root_prefix(root, m.path))}",
+            Signal.SERVER if _starts_server(m) else Signal.PROGRAM if m.path in runs else Signal.NONE,
+            find_direct_imports(root, m.path, m.text),
+            m.path not in active,
+        )
+        for m in modules
+    ]
+    if (entry := select_entry_point(candidates, evidence)) is None:
         return None
-    module = min(found, key=lambda m: (not _starts_server(m), not m.is_main, *_entry_rank(m.path)))
+    module = next(m for m in modules if m.path == entry.path)
     framework = next((app.framework for app in module.apps if app.framework != "celery"), None)
     framework = "gradio" if _launches_gradio(module) else framework
-    serves = _starts_server(module)
+    reachable = find_reachable_files({each.path: each.imports for each in candidates}, entry.path)
+    serves = any(each.signal is Signal.SERVER and each.path in reachable for each in candidates)
     kind: ComponentKind = ("web" if framework in _HTML_FRAMEWORKS else "api") if serves else _script_kind(module)
-    start = (
-        f"python -m {_dotted_name(root, module)}"
-        if module.relative
-        else f"python {strip_root_prefix(root, module.path)}"
+    return PythonProcess(
+        entry.command, framework, kind, module.path, listens=serves, binds_in_code=True, confidence=0.7
     )
-    return PythonProcess(start, framework, kind, module.path, listens=serves, binds_in_code=True, confidence=0.7)
+
+
+_TOP_LEVEL_CALL = re.compile(r"^(?!load_dotenv|logging\.)[\w.]{1,80}\(", re.MULTILINE)
+_TOP_LEVEL_LOOP = re.compile(rf"^(?:[\w.]{{1,60}})?(?:{LONG_RUNNING_CODE.pattern})", re.MULTILINE)
 
 
 def _starts_server(module: PythonModule) -> bool:
@@ -411,11 +455,6 @@ def _script_kind(module: PythonModule | None) -> ComponentKind:
 
 def _server_kind(framework: str | None) -> ComponentKind:
     return "web" if framework in _HTML_FRAMEWORKS else "api"
-
-
-def _entry_rank(path: str) -> tuple[int, int, str]:
-    name = basename(path)
-    return (path.count("/"), ENTRY_FILES.index(name) if name in ENTRY_FILES else len(ENTRY_FILES), path)
 
 
 def _dotted_name(root: str, module: PythonModule) -> str:

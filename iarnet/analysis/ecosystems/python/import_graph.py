@@ -24,11 +24,15 @@ def find_imported_files(files: RepoFiles, root: str, source_files: Iterable[str]
         text = files.text(path) or ""
         if _DYNAMIC.search(text):
             return within | {entry_file}
-        for target in _imported_names(text):
-            fresh = {p for p in _candidate_paths(root, path, target) if p in within} - found
-            found |= fresh
-            pending += sorted(fresh)
+        fresh = (find_direct_imports(root, path, text) & within) - found
+        found |= fresh
+        pending += sorted(fresh)
     return frozenset(found)
+
+
+def find_direct_imports(root: str, path: str, text: str) -> frozenset[str]:
+    """Return the paths that the imports of the file `path` may refer to, whether or not they exist."""
+    return frozenset(each for target in _imported_names(text) for each in _candidate_paths(root, path, target))
 
 
 def _imported_names(text: str) -> Iterator[str]:

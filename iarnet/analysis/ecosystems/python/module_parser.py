@@ -16,6 +16,7 @@ _RELEVANT_KEYWORDS = re.compile(
     r"|FastAPI|fasthtml|FastHTML|Flask|Starlette|Litestar|Quart|Sanic|[Ff]alcon|[Bb]ottle|Dash|[Cc]elery|dramatiq|streamlit|gradio|socketio"
     r"|tornado|aiohttp|\.run\(|run_app|[Ll]isten|Server\(|serve\(|start_server|add_(?:in)?secure_port|launch\(|make_server"
     r"|create_app\(|\.bind\(|/health|/ready|/live|/ping|/up|beat_schedule|STATIC_ROOT|ALLOWED_HOSTS"
+    r"|_forever|_polling|start_consuming"
 )
 
 HIGH_PRIORITY_KEYWORDS = re.compile(
