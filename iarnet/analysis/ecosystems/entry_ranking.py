@@ -11,6 +11,7 @@ from iarnet.analysis.directory_roles import has_manifest, is_auxiliary_dir
 from iarnet.analysis.ecosystems.evidence import EvidenceCollector
 from iarnet.analysis.ecosystems.manifests import join_path
 from iarnet.analysis.ecosystems.scan_results import SourceScanResult
+from iarnet.analysis.ecosystems.shell_script import START_SCRIPTS
 
 PROGRAM_NAMES = ("main", "index", "server", "app", "application", "bot", "worker")
 """File names, without the suffix, that mark a program even if its content does not."""
@@ -125,9 +126,9 @@ def restrict_listeners(facts: SourceScanResult, candidates: Iterable[EntryPoint]
 
 
 def find_loose_server(files: RepoFiles, root: str, suffixes: tuple[str, ...], pattern: re.Pattern[str]) -> str | None:
-    """Return a file directly in `root` that matches `pattern`, unless a manifest in or above `root` covers it."""
+    """Return a file directly in `root` that matches `pattern`, unless a manifest or start script covers it."""
     paths = [path for path in files.find_by_suffix(suffixes, root, 1)[:50] if not is_auxiliary_file(root, path)]
-    if not paths or find_project_root(files, root):
+    if not paths or find_project_root(files, root) or files.find_by_name(START_SCRIPTS, root, 1):
         return None
     return next((path for path in paths if pattern.search((files.text(path) or "")[:200_000])), None)
 

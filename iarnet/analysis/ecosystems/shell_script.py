@@ -9,7 +9,7 @@ from iarnet.analysis.ecosystems.evidence import EvidenceCollector
 from iarnet.analysis.ecosystems.manifests import join_path, list_file_names
 from iarnet.analysis.ecosystems.profile_builder import DetectedService, build_project_profile
 
-_START_SCRIPTS = ("start.sh", "run.sh", "entrypoint.sh", "main.sh", "server.sh")
+START_SCRIPTS = ("start.sh", "run.sh", "entrypoint.sh", "main.sh", "server.sh")
 _SHEBANG = re.compile(r"#!\s{0,20}\S{0,60}?(?:/|\s)(bash|zsh|dash|ash|sh)\b")
 _LONG_RUNNING = re.compile(r"while\s{1,20}(?:true|:)|tail -f|sleep infinity")
 
@@ -22,7 +22,7 @@ class ShellScriptDetector:
     def detect(self, files: RepoFiles, root: str, start: str | None = None) -> ProjectProfile | None:
         """Return the profile for the declared or a conventionally named shell script, or None."""
         file_names = list_file_names(files, root)
-        script = next((name for name in _START_SCRIPTS if name in file_names), None)
+        script = next((name for name in START_SCRIPTS if name in file_names), None)
         if start:
             script = next(
                 (

@@ -87,7 +87,7 @@ class NodeProcess:
 def infer_project_without_manifest(files: RepoFiles, root: str, start: str | None) -> NodeProject | None:
     """Return a project for a plain Node.js server that has no `package.json`, or None."""
     file_names = list_file_names(files, root)
-    named = [name for name in file_names if name.endswith(SCRIPT_SUFFIXES) and has_entry_name(name, PROGRAM_NAMES)]
+    named = [name for name in file_names if name.endswith("js") and has_entry_name(name, PROGRAM_NAMES)]
     runs = any(
         start or re.search(r"createServer|require\(|\.listen\(", files.text(join_path(root, n)) or "") for n in named
     )
