@@ -1,0 +1,56 @@
+"""A file of any name is deployed, and the `--set` option that a refusal or a warning offers chooses another one."""
+
+import re
+import shlex
+from collections.abc import Iterator
+from pathlib import Path
+
+import httpx
+import pytest
+
+from tests.e2e.error_assertions import expect_cli_error
+from tests.e2e.harness import NodeProcess, run_node
+from tests.e2e.repository import repository
+
+pytestmark = [pytest.mark.slow, pytest.mark.e2e, pytest.mark.docker]
+
+PACKAGE = {"package.json": '{"name": "shop", "main": "index.js"}'}
+
+
+@pytest.fixture(scope="module")
+def running(tmp_path_factory: pytest.TempPathFactory, docker_url: str) -> Iterator[NodeProcess]:
+    with run_node(tmp_path_factory.mktemp("node"), docker_url) as made:
+        yield made
+
+
+def render_server(response: str, port: int) -> str:
+    return f"require('http').createServer((q, r) => r.end('{response}')).listen({port});\n"
+
+
+def parse_offered_option(text: str) -> list[str]:
+    found = re.search(r"--set '[^']+'", " ".join(text.split()))
+    assert found, text
+    return shlex.split(found[0])
+
+
+def test_the_option_in_a_refusal_deploys_the_candidate(running: NodeProcess, repositories: Path) -> None:
+    source = repository(repositories / "refused", **PACKAGE, **{"scripts/preview.js": render_server("preview", 4100)})
+    error = expect_cli_error(running, "deploy", source.url, "--name", "refused", code="NothingToRun", status=3)
+    assert "scripts/preview.js" in error["message"]
+
+    running.ok("deploy", source.url, "--name", "refused", *parse_offered_option(error["hint"]))
+    assert httpx.get(running.address("refused")).text == "preview"
+    running.ok("deploy", "refused")
+    assert httpx.get(running.address("refused")).text == "preview"
+
+
+def test_the_option_in_a_warning_deploys_the_other_candidate(running: NodeProcess, repositories: Path) -> None:
+    """Case sinatra-file-name, second variant, with two such files."""
+    servers = {"admin.js": render_server("admin", 4100), "shop.js": render_server("shop", 4200)}
+    source = repository(repositories / "two", **PACKAGE, **servers)
+    running.ok("deploy", source.url, "--name", "two")
+    assert httpx.get(running.address("two")).text == "admin"
+
+    (warning,) = running.api("GET", "/api/v1/apps/two/analysis").json()["warnings"]
+    running.ok("deploy", "two", *parse_offered_option(warning["message"]))
+    assert httpx.get(running.address("two")).text == "shop"
