@@ -54,3 +54,23 @@ def test_the_option_in_a_warning_deploys_the_other_candidate(running: NodeProces
     (warning,) = running.api("GET", "/api/v1/apps/two/analysis").json()["warnings"]
     running.ok("deploy", "two", *parse_offered_option(warning["message"]))
     assert httpx.get(running.address("two")).text == "shop"
+
+
+EXPRESS = "require('express')().get('/', (q, r) => r.send('shop')).listen(4100);\n"
+GO_PROGRAMS = {
+    "go.mod": "module example.org/shop\n\ngo 1.23\n",
+    "ask.go": "package main\n\nfunc main() {}\n",
+    "name.go": 'package main\n\nconst name = "shop"\n',
+    "store.go": 'package main\n\nimport "net/http"\n\nfunc main() {\n'
+    '\thttp.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) { w.Write([]byte(name)) })\n'
+    '\thttp.ListenAndServe(":7100", nil)\n}\n',
+}
+
+
+@pytest.mark.parametrize(("name", "files"), [("express", {"shop.js": EXPRESS}), ("programs", GO_PROGRAMS)])
+def test_deploys_a_file_of_any_name(
+    running: NodeProcess, repositories: Path, name: str, files: dict[str, str]
+) -> None:
+    """Case sinatra-file-name: a lone Express file, and one of several Go programs in a directory."""
+    running.ok("deploy", repository(repositories / name, **files).url, "--name", name)
+    assert httpx.get(running.address(name)).text == "shop"

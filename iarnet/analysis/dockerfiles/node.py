@@ -104,7 +104,7 @@ def _build_stage(build: NodeBuild, workdir: str, name: str = "build") -> list[st
         _install_manager_step(build),
         "WORKDIR /app",
         *([_copy_all(build)] if build.copy_source_first else [_copy(build, path) for path in build.manifests]),
-        _install_step(build, production=production),
+        _install_step(build, production=production) if build.manifests else None,
         instructions.format_run_instruction(
             "npm", "install", "--prefix", "/", "--no-save", "--no-audit", "--no-fund", *build.parent_packages
         )

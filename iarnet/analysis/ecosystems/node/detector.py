@@ -91,6 +91,12 @@ class NodeDetector:
         if project is None:
             return None
         framework = _monorepo_framework(member, project) if member else detect_framework(files, project)
+        if not (member or project.manifests or files.find_by_name(("package.json",))):
+            project.inferred_packages = find_imported_packages(files, root, None)
+        if names := ", ".join(sorted(project.inferred_packages)):
+            evidence.warn(
+                "no-manifest", f"No package.json found. Unpinned packages are inferred from imports: {names}."
+            )
         fastify = bool(framework and framework.name == "fastify")
         facts = files.memoize(
             f"node {root} {fastify}", lambda: scan_node_sources(files, root, fastify=fastify)
@@ -412,8 +418,8 @@ def _build_options(
 
 
 def _parent_packages(files: RepoFiles, project: NodeProject) -> tuple[str, ...]:
-    """Return `name@range` for each imported package that only a parent directory's manifest declares."""
-    ranges = find_parent_dependencies(files, project)
+    """Return `name@range` for each imported package that the project's own manifest does not declare."""
+    ranges = find_parent_dependencies(files, project) | dict.fromkeys(project.inferred_packages, "latest")
     return tuple(
         f"{name}@{ranges[name]}" for name in sorted(find_imported_packages(files, project.root, set(ranges)))
     )

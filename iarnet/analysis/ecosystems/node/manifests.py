@@ -50,6 +50,7 @@ class NodeProject:
         turbo_strict_env: Turborepo hides environment variables that its configuration doesn't list from builds.
         skip_download_env: `NAME=value` entries that prevent downloads of test browsers.
         inherited: Dependencies of the workspace members that this package depends on.
+        inferred_packages: The imported packages of a repository without any `package.json`.
         runtime_dev_dependencies: Development dependencies that the code imports at run time.
         monorepo_build: The build command of a monorepo application, which shares the workspace's manifest.
     """
@@ -71,6 +72,7 @@ class NodeProject:
     skip_download_env: tuple[str, ...] = ()
     manifest: str = "package.json"
     inherited: set[str] = field(default_factory=set)
+    inferred_packages: frozenset[str] = frozenset()
     runtime_dev_dependencies: frozenset[str] = frozenset()
     monorepo_build: str = ""
 

@@ -6,6 +6,7 @@ from dataclasses import replace
 from posixpath import dirname, normpath
 
 from iarnet.analysis.base import RepoFiles
+from iarnet.analysis.component_names import split_into_word_set
 from iarnet.analysis.ecosystems.manifests import (
     find_regex_matches,
     has_regex_match,
@@ -104,11 +105,20 @@ def scan_node_sources(files: RepoFiles, root: str, *, fastify: bool) -> SourceSc
     return facts
 
 
-def find_imported_packages(files: RepoFiles, root: str, packages: set[str]) -> frozenset[str]:
-    """Return the subset of `packages` that the code imports at run time, ignoring type-only imports."""
-    candidates = {name for name in packages if not name.startswith("@types/")}
-    texts = [text for _, text in read_node_sources(files, root)] if candidates else []
-    return frozenset(found[1] for text in texts for found in find_regex_matches(_RUNTIME_IMPORT, text)) & candidates
+def find_imported_packages(files: RepoFiles, root: str, packages: set[str] | None) -> frozenset[str]:
+    """Return the `packages` that the code imports at run time, or with None, every third-party package."""
+    texts = [text for _, text in read_node_sources(files, root)] if packages is None or packages else []
+    names = frozenset(found[1] for text in texts for found in find_regex_matches(_RUNTIME_IMPORT, text))
+    return frozenset(n for n in names & (packages or names - _BUILT_IN_MODULES) if not n.startswith(_NOT_INSTALLED))
+
+
+_NOT_INSTALLED = (".", "-", "@types/")
+_BUILT_IN_MODULES = split_into_word_set(
+    "node bun assert async_hooks buffer child_process cluster console constants crypto dgram diagnostics_channel dns "
+    "domain events fs http http2 https inspector module net os path perf_hooks process punycode querystring readline "
+    "repl stream string_decoder sys timers tls trace_events tty url util v8 vm wasi worker_threads zlib"
+)
+"""The modules in https://nodejs.org/api/, and the prefixes in `node:fs` and `bun:sqlite`."""
 
 
 _RUNTIME_IMPORT = re.compile(

@@ -91,6 +91,12 @@ def test_finds_an_express_file_of_any_name() -> None:
     assert (component.framework, component.start_command, get_port(component)) == ("express", "node shop.js", 4100)
 
 
+def test_installs_the_imports_of_a_file_without_package_json() -> None:
+    analysis = analyze_files({"shop.js": f"require('fs');\nrequire('node:os');\nrequire('./x');\n{express(4100)}"})
+    assert '"--no-fund", "express@latest"]' in get_dockerfile(analysis.components[0])
+    assert [warning.code for warning in analysis.warnings] == ["no-manifest"]
+
+
 ENTRY_POINTS: dict[str, tuple[dict[str, str], str, int | None]] = {
     "ruby subdirectory": (
         GEMFILE | {"lib/book.rb": SINATRA, "spec/fake.rb": SINATRA, "scripts/app.rb": SINATRA},
