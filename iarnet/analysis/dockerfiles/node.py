@@ -106,10 +106,12 @@ def _build_stage(build: NodeBuild, workdir: str, name: str = "build") -> list[st
         *([_copy_all(build)] if build.copy_source_first else [_copy(build, path) for path in build.manifests]),
         _install_step(build, production=production) if build.manifests else None,
         instructions.format_run_instruction(
-            "npm", "install", "--prefix", "/", "--no-save", "--no-audit", "--no-fund", *build.parent_packages
+            "npm", "install", "--prefix", "/extra", "--no-save", "--no-audit", "--no-fund", *build.parent_packages
         )
         if build.parent_packages
         else None,
+        # npm cannot install into the root directory, where Node.js looks last.
+        "RUN mv /extra/node_modules /node_modules" if build.parent_packages else None,
         None if build.copy_source_first else _copy_all(build),
         instructions.GIT_INIT_STEP if build.needs_git_history else None,
         *(f"ARG {name}" for name in (*build.build_args, *build.build_env)),
