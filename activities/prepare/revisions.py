@@ -14,6 +14,7 @@ from iarnet.environments.promotions import load_promoted_revision
 from iarnet.errors import Conflict, InvalidInput, MissingVariable, NotFound, NothingToRun, WrongPort
 from iarnet.models.activity_io import PrepareChangeInput
 from iarnet.models.analysis import (
+    LEFT_OUT_WARNING,
     PLAN_NOTE_WARNINGS,
     SCHEDULE_NOT_RUN_WARNING,
     Analysis,
@@ -495,7 +496,7 @@ class RevisionResolver:
 
 
 def _format_note(warning: AnalysisWarning) -> str:
-    if warning.code != SCHEDULE_NOT_RUN_WARNING:
+    if warning.code not in (SCHEDULE_NOT_RUN_WARNING, LEFT_OUT_WARNING):
         return warning.message
     return f"warning: {format_location(warning.file or '', warning.line)}: {warning.message}"
 

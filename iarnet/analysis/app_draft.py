@@ -214,6 +214,7 @@ class AppDraft:
     Attributes:
         declared_by: Name of the declaration reader whose file lists every component, or `""` if there is none.
         declared_dir: The directory that a partial declaration fully describes, or `""`.
+        skip_reasons: Why declared components were dropped, by name.
     """
 
     drafts: list[ComponentDraft] = field(default_factory=list)
@@ -222,6 +223,7 @@ class AppDraft:
     warnings: list[AnalysisWarning] = field(default_factory=list)
     declared_by: str = ""
     declared_dir: str = ""
+    skip_reasons: dict[str, str] = field(default_factory=dict)
     compose_variables: ComposeVariables = field(default_factory=ComposeVariables)
 
     def names(self) -> list[str]:

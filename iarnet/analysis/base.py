@@ -169,6 +169,7 @@ class DeclaredComponent:
     Attributes:
         facts: The declared values, keyed by field name of `Component`.
         hint: If true, this is not a component itself; its facts apply to whichever component runs in `root`.
+        skip_reason: Why the reader lists it among the skipped components.
     """
 
     name: str
@@ -176,6 +177,7 @@ class DeclaredComponent:
     facts: dict[str, Any] = field(default_factory=dict)
     evidence: list[FieldEvidence] = field(default_factory=list)
     hint: bool = False
+    skip_reason: str = ""
 
 
 @dataclass
@@ -183,6 +185,7 @@ class DeclarationResult:
     """The components, edges and warnings that one declaration reader found.
 
     If `scope_dir` is set, the declaration fully describes that directory and nothing else in the repository.
+    `skipped` holds the components that run only on request, and `paths` the files of a Compose project.
     """
 
     components: list[DeclaredComponent] = field(default_factory=list)
@@ -190,6 +193,8 @@ class DeclarationResult:
     edge_evidence: list[FieldEvidence] = field(default_factory=list)
     warnings: list[AnalysisWarning] = field(default_factory=list)
     scope_dir: str = ""
+    skipped: list[DeclaredComponent] = field(default_factory=list)
+    paths: set[str] = field(default_factory=set)
     compose_variables: ComposeVariables = field(default_factory=ComposeVariables)
 
 

@@ -8,7 +8,7 @@ from typing import Any
 from iarnet.analysis import backing_services
 from iarnet.analysis.app_draft import AppDraft, ComponentDraft
 from iarnet.analysis.base import FieldEvidence, ProjectProfile, RepoFiles
-from iarnet.analysis.component_names import FRONTEND_NAMES, make_unique_name, to_component_name
+from iarnet.analysis.component_names import FRONTEND_NAMES, make_unique_name
 from iarnet.analysis.declarations.dockerfile.reader import (
     check_dockerfile_buildable,
     find_prebuilt_go_binary,
@@ -49,10 +49,13 @@ _SERVER_FACTS = ("ports", "health")
 """Facts that apply only to servers, and not to a worker or job that shares the server's Dockerfile."""
 
 
-def enrich_components(files: RepoFiles, detect_project: ProjectDetector, app: AppDraft) -> None:
-    """Fill in each component's missing facts from its image, or from its Dockerfile and source code.
+def enrich_components(
+    files: RepoFiles, detect_project: ProjectDetector, app: AppDraft, drafts: list[ComponentDraft]
+) -> None:
+    """Fill in the missing facts of each of `drafts` from its image, or from its Dockerfile and source code.
 
-    This can add components, such as workers, and drop those that cannot be built.
+    A draft that already has a profile is built with that profile's generated Dockerfile. This can add components, and
+    drop those that cannot be built.
 
     Raises:
         InvalidComponent: A required component has no image and cannot be built.
@@ -63,9 +66,12 @@ def enrich_components(files: RepoFiles, detect_project: ProjectDetector, app: Ap
         for path in reversed(find_runnable_dockerfiles(files))
         if is_default_dockerfile(path)
     }
-    for draft in list(app.drafts):
+    for draft in drafts:
         if draft.facts.get("image"):
             _enrich_from_image(draft)
+        elif draft.profile:
+            _enrich_from_profile(draft, draft.profile)
+            _apply_start_command(draft)
         else:
             _enrich_from_source(files, detect_project, app, draft, dockerfile_by_dir)
     _share_volumes(app)
@@ -145,6 +151,7 @@ def _mark_service_port_tcp(draft: ComponentDraft, service: BackingService) -> No
 
 def _bake_bind_mounts(draft: ComponentDraft) -> None:
     """Add the repository files that Compose would bind-mount as a layer on top of the image."""
+    draft.facts["baked_mounts"] = draft.facts["bind_mounts"]
     copies = [f"COPY {_copy_arguments(source, target)}" for source, target in draft.facts.pop("bind_mounts")]
     dockerfile_text = "\n".join([f"FROM {draft.facts.pop('image')}", *copies, ""])
     draft.facts["build"] = BuildSpec(context=".", dockerfile_inline=dockerfile_text)
@@ -207,7 +214,7 @@ def _enrich_from_source(
     if profile and "ports" not in facts:
         _take_port_from_env(files, draft, build, profile)
     if profile:
-        _enrich_from_profile(app, draft, profile)
+        _enrich_from_profile(draft, profile)
     elif build and build.dockerfile and not draft.service:
         infer_language_from_image(files, draft, build, start)
     if build and build.dockerfile:
@@ -374,11 +381,10 @@ def _declared_command(draft: ComponentDraft) -> str | None:
     return shlex.join(vector) if vector else None
 
 
-def _enrich_from_profile(app: AppDraft, draft: ComponentDraft, profile: ProjectProfile) -> None:
+def _enrich_from_profile(draft: ComponentDraft, profile: ProjectProfile) -> None:
     draft.profile = profile
     draft.env_reads = {variable.name: variable for variable in profile.env} | draft.env_reads
     sources = {source.field: source for source in profile.evidence}
-    dockerfile = _dockerfile_path(draft)
     if "build" not in draft.facts and profile.generated_dockerfile and profile.ports and not profile.port_env:
         _remap_container_port(draft, profile.ports[0].port)
     for name in ("language", "framework", "start_command", "ports", "health", "resources"):
@@ -394,8 +400,6 @@ def _enrich_from_profile(app: AppDraft, draft: ComponentDraft, profile: ProjectP
     if "build" not in draft.facts and profile.generated_dockerfile:
         draft.facts["build"] = BuildSpec(context=profile.context, dockerfile_inline=profile.generated_dockerfile)
     draft.warnings += [w for w in profile.warnings if w not in draft.warnings]
-    if not dockerfile and not app.declared_by and profile.workers and "start_command" in draft.facts:
-        _add_workers(app, draft, profile)
 
 
 def _remap_container_port(draft: ComponentDraft, port: int) -> None:
@@ -422,26 +426,6 @@ def _resolve_kind(draft: ComponentDraft, profile: ProjectProfile) -> str:
     if profile.kind in ("worker", "job") and draft.facts.get("ports"):
         return "web" if any(port.publish != "no" for port in draft.facts["ports"]) else "api"
     return "web" if profile.kind == "api" and draft.name in FRONTEND_NAMES else profile.kind
-
-
-def _add_workers(app: AppDraft, draft: ComponentDraft, profile: ProjectProfile) -> None:
-    """Add the project's additional processes, unless its processes are declared, as in a Procfile."""
-    siblings = [other for other in app.drafts if other.root == draft.root]
-    if any(
-        e.detector in ("compose", "procfile", "platforms", "kubernetes") for other in siblings for e in other.evidence
-    ):
-        return
-    for worker in profile.workers:
-        kind_name = "worker" if worker.kind == "job" else worker.kind
-        suffix = kind_name if len(profile.workers) == 1 else to_component_name(worker.framework or worker.kind)
-        name = suffix if draft.root == "." else to_component_name(f"{draft.name}-{suffix}")
-        extra = ComponentDraft(make_unique_name(name, app.names()), draft.root)
-        extra.facts["kind"] = worker.kind
-        if _dockerfile_path(draft):
-            extra.facts["build"] = draft.facts["build"]
-        _enrich_from_profile(app, extra, worker)
-        _apply_start_command(extra)
-        app.drafts.append(extra)
 
 
 def _dockerfile_path(draft: ComponentDraft) -> str | None:

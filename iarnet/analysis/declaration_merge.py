@@ -7,8 +7,9 @@ from iarnet.analysis.app_draft import AppDraft, ComponentDraft
 from iarnet.analysis.base import DeclarationReader, DeclarationResult, DeclaredComponent, FieldEvidence, RepoFiles
 from iarnet.analysis.component_names import did_you_mean
 from iarnet.analysis.declarations.schedules import warn_about_schedule
-from iarnet.errors import InvalidComponent
-from iarnet.models.analysis import SCHEDULE_NOT_RUN_WARNING, AnalysisWarning, Evidence
+from iarnet.errors import InvalidComponent, InvalidInput
+from iarnet.models.analysis import SCHEDULE_NOT_RUN_WARNING, Evidence
+from iarnet.models.variables import DECLARATION_VARIABLE
 
 
 def merge_declarations(files: RepoFiles, readers: Sequence[DeclarationReader]) -> AppDraft:
@@ -22,7 +23,7 @@ def merge_declarations(files: RepoFiles, readers: Sequence[DeclarationReader]) -
     """
     app = AppDraft()
     for reader in readers:
-        declaration = reader.read(files) if reader.describes_whole_app else None
+        declaration = read_declaration(files, reader) if reader.describes_whole_app else None
         if declaration is None:
             continue
         if app.drafts:
@@ -39,6 +40,26 @@ def merge_declarations(files: RepoFiles, readers: Sequence[DeclarationReader]) -
     if not app.compose_variables.missing:  # A missing variable may be part of a path, and is reported instead.
         _check_roots(files, app)
     return app
+
+
+def select_readers(files: RepoFiles, readers: Sequence[DeclarationReader]) -> Sequence[DeclarationReader]:
+    """Return the readers without those that outrank the format in `IARNET_DECLARATION`.
+
+    Raises:
+        InvalidInput: The repository has no declaration in that format.
+    """
+    if not (name := files.variables.get(DECLARATION_VARIABLE)):
+        return readers
+    for index, reader in enumerate(readers):
+        if reader.name == name and read_declaration(files, reader):
+            return readers[index:]
+    hint = f"Remove it, or name a format that the repository has: {', '.join(reader.name for reader in readers)}."
+    raise InvalidInput(f"The repository has no {name[:60]!r} declaration.", where=DECLARATION_VARIABLE, hint=hint)
+
+
+def read_declaration(files: RepoFiles, reader: DeclarationReader) -> DeclarationResult | None:
+    """Return a reader's result, which is computed once per analysis."""
+    return files.memoize(f"declaration {reader.name}", lambda: reader.read(files))
 
 
 def _scope_dir(declaration: DeclarationResult) -> str:
@@ -91,7 +112,6 @@ def _supplement(app: AppDraft, declaration: DeclarationResult, detector: str) ->
                 app.warnings.append(warn_about_schedule(subject, reason, origin.file, origin.line))
             continue
         if draft is None:
-            app.warnings.append(_skipped_warning(component, detector, app))
             continue
         sources = {source.field: source for source in component.evidence}
         for name, value in component.facts.items():
@@ -101,17 +121,6 @@ def _supplement(app: AppDraft, declaration: DeclarationResult, detector: str) ->
             elif name not in ("image", "build") or not {"image", "build"} & set(draft.facts):
                 draft.merge_fact(name, value, sources.get(name), detector)
         draft.root = draft.root or component.root
-
-
-def _skipped_warning(component: DeclaredComponent, detector: str, app: AppDraft) -> AnalysisWarning:
-    origin = component.evidence[0] if component.evidence else FieldEvidence("", "", "")
-    message = (
-        f"Skipped {component.name}: it is declared in {detector} but not in "
-        f"{app.declared_by or 'a higher-priority file'}."
-    )
-    return AnalysisWarning(
-        code="skipped", message=message, file=origin.file or None, line=origin.line, severity="info"
-    )
 
 
 def _check_roots(files: RepoFiles, app: AppDraft) -> None:

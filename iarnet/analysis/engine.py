@@ -9,7 +9,7 @@ from iarnet.analysis.app_draft import AppDraft, ComponentDraft
 from iarnet.analysis.base import DeclarationReader, EcosystemDetector, RepoFiles
 from iarnet.analysis.component_defaults import apply_component_defaults, assign_default_ports
 from iarnet.analysis.component_enrichment import enrich_components
-from iarnet.analysis.declaration_merge import merge_declarations
+from iarnet.analysis.declaration_merge import merge_declarations, select_readers
 from iarnet.analysis.declarations.compose.reader import ComposeReader
 from iarnet.analysis.declarations.dockerfile.reader import DockerfileReader
 from iarnet.analysis.declarations.iarnet_yaml import IarnetYamlReader
@@ -25,6 +25,7 @@ from iarnet.analysis.entry_choice import apply_chosen_commands, describe_candida
 from iarnet.analysis.env_examples import fill_env_from_examples
 from iarnet.analysis.generated_secrets import generate_secret_keys
 from iarnet.analysis.kafka_listeners import rewrite_kafka_listeners
+from iarnet.analysis.omissions import resolve_omissions
 from iarnet.analysis.passes.bind_address import bind_all_interfaces
 from iarnet.analysis.passes.browser_api_env import publish_browser_api_ports
 from iarnet.analysis.passes.case_insensitive_paths import symlink_case_mismatched_paths
@@ -148,7 +149,7 @@ def analyze(
     plain = dict(variables or {})
     commands = {k.removeprefix(COMMAND_PREFIX): plain.pop(k) for k in list(plain) if k.startswith(COMMAND_PREFIX)}
     files = CachedRepoFiles(tree, variables=plain)
-    app = merge_declarations(files, readers)
+    app = merge_declarations(files, select_readers(files, readers))
     missing = app.compose_variables.missing
     # A missing variable can make a declaration invalid. Then only the cause is reported.
     with suppress(*((InvalidComponent,) if missing else ())):
@@ -172,11 +173,14 @@ def _detect_components(
     detect_project = ProjectDetector(files, ecosystems)
     build_images_from_source(files, detect_project, app)
     if not app.declared_by:
-        discover_projects(files, detect_project, readers, app)
+        discover_projects(files, detect_project, select_readers(files, readers), app)
     apply_chosen_commands(files, detect_project, app, commands)
-    _check_component_count(files, app, ecosystems, readers)
+    if app.drafts:  # Otherwise the refusal comes after the omissions, so that it can list them.
+        _check_component_count(files, app, ecosystems, readers)
     use_traefik_file_provider(files, app)
-    enrich_components(files, detect_project, app)
+    enrich_components(files, detect_project, app, list(app.drafts))
+    resolve_omissions(files, detect_project, readers, app)
+    _check_component_count(files, app, ecosystems, readers)
     add_nginx_proxies(files, app)
     assign_default_ports(files, app)
 

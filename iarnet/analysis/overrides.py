@@ -47,7 +47,7 @@ from iarnet.models.container import ContainerOptions
 from iarnet.models.job import JobSchedule
 from iarnet.models.listen_address import parse_host_ip
 from iarnet.models.scheduler import FAILURE_DOMAINS, parse_price
-from iarnet.models.variables import ALL_COMPONENTS, COMPOSE_SETTINGS, format_variable_key, parse_variable_key
+from iarnet.models.variables import ALL_COMPONENTS, ANALYSIS_SETTINGS, format_variable_key, parse_variable_key
 
 HEALTH_FIELDS = ("type", "path", "service", "port", "command", "interval", "timeout", "start_period", "retries")
 LIMIT_FIELDS = tuple(CircuitBreakerLimits.model_fields)
@@ -137,7 +137,7 @@ def _with_app_variables(component: Component, analysis: Analysis, overrides: App
     if component.kind in _BACKING_KINDS and component.build is None:
         return component
     compose = analysis.compose_variables
-    excluded = {*COMPOSE_SETTINGS, *(compose.used if component.name in compose.components else ())}
+    excluded = {*ANALYSIS_SETTINGS, *(compose.used if component.name in compose.components else ())}
     for key, value in (overrides.values | overrides.secrets).items():
         owner, name = parse_variable_key(key) or ("", "")
         if owner == ALL_COMPONENTS and name not in excluded:

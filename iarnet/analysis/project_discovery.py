@@ -13,10 +13,11 @@ from iarnet.analysis.app_draft import AppDraft, ComponentDraft
 from iarnet.analysis.backing_services import find_service_by_image
 from iarnet.analysis.base import DeclarationReader, DeclaredComponent, EcosystemDetector, ProjectProfile, RepoFiles
 from iarnet.analysis.component_names import make_unique_name, name_from_directory, to_component_name
-from iarnet.analysis.declaration_merge import to_component_draft, to_edge_evidence
+from iarnet.analysis.declaration_merge import read_declaration, to_component_draft, to_edge_evidence
 from iarnet.analysis.declarations.compose.dependencies import is_valid_host_alias
-from iarnet.analysis.declarations.dockerfile.reader import find_runnable_dockerfiles
+from iarnet.analysis.declarations.dockerfile.reader import find_runnable_dockerfiles, list_copied_paths
 from iarnet.analysis.directory_roles import DEPLOYMENT_DIRS, find_manifests, has_manifest, rank_auxiliary_dir
+from iarnet.analysis.ecosystems.local_packages import find_local_packages
 from iarnet.analysis.ecosystems.shell_script import extract_script_command
 from iarnet.analysis.ecosystems.start_commands import ECOSYSTEM_BY_EXECUTABLE
 from iarnet.analysis.ecosystems.start_commands import split_command as words_of
@@ -40,7 +41,9 @@ class ProjectDetector:
         """Return the profile of the project in `root`, or None. `start` is a declared start command."""
         key = (root, start)
         if key not in self._cache:
-            self._cache[key] = self._detect(root, start)
+            self._cache[key] = profile = self._detect(root, start)  # Cached first: packages may form a cycle.
+            if profile and profile.kind != "static":
+                self._cache[key] = self._with_package_needs(profile, profile.ecosystem)
         return self._cache[key]
 
     def keep_workers(self, root: str, start: str) -> None:
@@ -48,6 +51,22 @@ class ProjectDetector:
         if (default := self(root)) and (profile := self(root, start)):
             workers = tuple(worker for worker in default.workers if worker.start_command != start)
             self._cache[root, start] = replace(profile, workers=workers)
+
+    def _with_package_needs(self, profile: ProjectProfile, ecosystem: str) -> ProjectProfile:
+        """Add the dependencies and environment variables of the repository's packages that the project uses."""
+        directories = find_local_packages(self._files, profile.root, ecosystem, profile.dependencies, profile.context)
+        for package in filter(None, map(self, directories)):
+            known = {variable.name for variable in profile.env}
+            env = [variable for variable in package.env if variable.name not in known and variable.value is None]
+            fields = {f"env.{variable.name}" for variable in env}
+            profile = replace(
+                profile,
+                env=(*profile.env, *env),
+                dependencies=profile.dependencies | package.dependencies,
+                optional_env=profile.optional_env | (package.optional_env - known),
+                evidence=(*profile.evidence, *(source for source in package.evidence if source.field in fields)),
+            )
+        return replace(profile, workers=tuple(self._with_package_needs(w, ecosystem) for w in profile.workers))
 
     def _detect(self, root: str, start: str | None) -> ProjectProfile | None:
         """Return the first runnable profile. Static files are part of a server in the same directory."""
@@ -138,12 +157,43 @@ def discover_projects(
             {path: directories[path] for path in directories if rank_auxiliary_dir(path) == rank},
             detect_project,
         )
+        declared = [*app.drafts, *(to_component_draft(c, "") for root in roots for c in root.dockerfiles)]
         for directory in roots:
-            _add_directory(app, directory)
+            is_declared = directory.dockerfiles or directory.processes
+            if is_declared or not find_directory_owner(files, declared, _content_directory(directory)):
+                _add_directory(app, directory)
         if roots:
             break
     names = app.names()
     app.edges += [edge for edge in edges if edge.from_ in names and edge.to in names]
+
+
+def _content_directory(directory: _Directory) -> str:
+    """Return the directory that holds a project's content. Plain static files may be in a subdirectory."""
+    profile = directory.profile
+    if profile and profile.ecosystem == "static" and not profile.framework and profile.evidence:
+        return dirname(profile.evidence[0].file) or "."
+    return directory.path
+
+
+def find_directory_owner(files: RepoFiles, drafts: Sequence[ComponentDraft], directory: str) -> str | None:
+    """Return the name of a component that mounts, copies or serves the directory, or None.
+
+    A directory above the component's own does not count, since it also holds the other projects.
+    """
+    for draft in drafts:
+        paths = [source for key in ("bind_mounts", "baked_mounts") for source, _ in draft.facts.get(key, ())]
+        if not draft.facts.get("ports") or find_service_by_image(draft.facts.get("image", "")):
+            paths = [path for path in paths if path != "."]
+        paths += draft.profile.frontend_dirs if draft.profile else ()
+        if build := draft.build:
+            sources = list_copied_paths(files, build.dockerfile) if build.dockerfile else ()
+            paths += {posixpath.normpath(f"{build.context}/{source}") for source in sources} - {build.context}
+            paths += [source for source, _ in build.overlay]
+        paths = [path for path in paths if not (draft.root and _is_ancestor(path, draft.root))]
+        if any(path == directory or _is_ancestor(path, directory) for path in paths):
+            return draft.name or "the root component"
+    return None
 
 
 def _is_declared(app: AppDraft, directory: str) -> bool:
@@ -182,7 +232,7 @@ def _assign_declarations(
     """
     edges: list[Edge] = []
     for reader in readers:
-        declaration = None if reader.describes_whole_app else reader.read(files)
+        declaration = None if reader.describes_whole_app else read_declaration(files, reader)
         if declaration is None:
             continue
         for component in declaration.components:

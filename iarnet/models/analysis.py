@@ -39,7 +39,10 @@ SAMPLE_VARIABLES_WARNING = "sample-variables"
 SCHEDULE_NOT_RUN_WARNING = "schedule-not-run"
 """Code of the warning that a schedule in a platform's file has not become a scheduled job."""
 
-PLAN_NOTE_WARNINGS = (OVERRIDE_MERGED_WARNING, SAMPLE_VARIABLES_WARNING, SCHEDULE_NOT_RUN_WARNING)
+LEFT_OUT_WARNING = "left-out"
+"""Code of the warning that something which looks like part of the application does not run."""
+
+PLAN_NOTE_WARNINGS = (LEFT_OUT_WARNING, OVERRIDE_MERGED_WARNING, SAMPLE_VARIABLES_WARNING, SCHEDULE_NOT_RUN_WARNING)
 """Codes of the warnings that every plan and deployment shows as notes."""
 
 

@@ -17,6 +17,9 @@ COMPOSE_FILE, COMPOSE_PATH_SEPARATOR = "COMPOSE_FILE", "COMPOSE_PATH_SEPARATOR"
 DEFAULT_PATH_SEPARATOR = ":"
 COMPOSE_SETTINGS = (COMPOSE_FILE, COMPOSE_PATH_SEPARATOR, "COMPOSE_PROFILES")
 """Variables that configure the Compose project rather than a component."""
+INCLUDE_VARIABLE, DECLARATION_VARIABLE = "IARNET_INCLUDE", "IARNET_DECLARATION"
+ANALYSIS_SETTINGS = (*COMPOSE_SETTINGS, INCLUDE_VARIABLE, DECLARATION_VARIABLE)
+"""Variables that select what is analyzed. No component receives them."""
 COMMAND_PREFIX = "command:"
 """Marks a component's `command` override among the variables of an analysis."""
 

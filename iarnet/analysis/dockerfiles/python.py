@@ -21,6 +21,7 @@ class PythonBuild:
         install_project: The application is itself an installable package.
         version_variables: Environment variables that supply the package version in place of Git metadata.
         member: The package's name, if the build context is a uv workspace.
+        local_packages: The repository's packages that the application needs, relative to its directory.
         directory: The application's directory, relative to the build context.
     """
 
@@ -41,6 +42,7 @@ class PythonBuild:
     port: int | None = None
     env: tuple[tuple[str, str], ...] = ()
     member: str | None = None
+    local_packages: tuple[str, ...] = ()
     directory: str = "."
 
 
@@ -97,6 +99,8 @@ def _install_manager_step(build: PythonBuild) -> str | None:
 
 def _dependency_steps(build: PythonBuild) -> list[str]:
     copy = [f"COPY {json.dumps([path, path])}" for path in build.manifests]
+    if build.local_packages:
+        copy = ["COPY . .", *([f"WORKDIR /app/{build.directory}"] if build.directory != "." else [])]
     if build.manager == "uv":
         environment = "ENV UV_PROJECT_ENVIRONMENT=/venv UV_PYTHON_DOWNLOADS=never UV_NO_CACHE=1 UV_LINK_MODE=copy"
         if build.member:
@@ -134,11 +138,8 @@ def _dependency_steps(build: PythonBuild) -> list[str]:
                 "pip", "install", "--requirement", build.requirements, *build.extra_requirements
             ),
         ]
-    return (
-        [instructions.format_run_instruction("pip", "install", *build.packages, *build.extra_requirements)]
-        if build.packages or build.extra_requirements
-        else []
-    )
+    packages = (*build.local_packages, *build.packages, *build.extra_requirements)
+    return [*copy, instructions.format_run_instruction("pip", "install", *packages)] if packages else []
 
 
 _UV_SYNC = ("uv", "sync", "--frozen", "--no-dev", "--inexact")
@@ -147,6 +148,7 @@ _UV_SYNC = ("uv", "sync", "--frozen", "--no-dev", "--inexact")
 def _project_steps(build: PythonBuild) -> list[str]:
     if not build.install_project or build.member:
         return []
+    copy = [] if build.local_packages else ["COPY . ."]
     if build.manager == "uv":
-        return ["COPY . .", instructions.format_run_instruction(*_UV_SYNC, "--no-editable")]
-    return ["COPY . .", instructions.format_run_instruction("pip", "install", "--no-deps", ".")]
+        return [*copy, instructions.format_run_instruction(*_UV_SYNC, "--no-editable")]
+    return [*copy, instructions.format_run_instruction("pip", "install", "--no-deps", ".")]

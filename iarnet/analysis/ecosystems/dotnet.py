@@ -86,7 +86,7 @@ class DotnetDetector:
             entry is not None and document is not None and "Sdk" not in document.attrib
         )
         if not is_executable or any(name in dependencies for name in _TEST_PACKAGES):
-            return build_library_profile(root, language, dependencies, evidence)
+            return build_library_profile(root, language, dependencies, evidence, code.facts)
         name = _assembly_name(manifest, document)
         framework = match_framework(FRAMEWORKS, dependencies)
         context = _build_context(root, document)

@@ -118,13 +118,21 @@ def build_project_profile(outline: DetectedService, evidence: EvidenceCollector)
 
 
 def build_library_profile(
-    root: str, language: str, dependencies: Mapping[str, int | None], evidence: EvidenceCollector
+    root: str,
+    language: str,
+    dependencies: Mapping[str, int | None],
+    evidence: EvidenceCollector,
+    facts: SourceScanResult | None = None,
 ) -> ProjectProfile:
-    """Return the profile of a directory that holds code in `language` but nothing to run."""
+    """Return the profile of a directory that holds code in `language` but nothing to run.
+
+    The environment variables in `facts` count for the projects that depend on it.
+    """
     return ProjectProfile(
         root=root,
         language=language,
         kind="job",
+        env=collect_env_vars(facts.env if facts else (), evidence),
         dependencies=frozenset(dependencies),
         context=root,
         evidence=tuple(evidence.entries),

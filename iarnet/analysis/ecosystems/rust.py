@@ -79,14 +79,14 @@ class RustDetector:
         cargo = read_toml(files, manifest, strict=True)
         dependencies = _dependencies(files, root, cargo)
         binaries = _find_binaries(files, root, cargo)
+        code = scan_sources(files, root, SOURCE_PATTERNS, ("Cargo.toml",))
         if not binaries or "tauri" in dependencies:  # Tauri builds desktop apps.
             return (
-                build_library_profile(root, "rust", dependencies, evidence)
+                build_library_profile(root, "rust", dependencies, evidence, code.facts)
                 if get_nested_mapping(cargo, "package")
                 else None
             )
         binary = _select_binary(cargo, binaries, start)
-        code = scan_sources(files, root, SOURCE_PATTERNS, ("Cargo.toml",))
         if config_listener := find_listener_in_config_files(
             files, root, opens_port=bool(code.facts.listeners or "config" in dependencies)
         ):

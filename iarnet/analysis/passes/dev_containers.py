@@ -6,7 +6,6 @@ from posixpath import basename
 from iarnet.analysis.app_draft import AppDraft, ComponentDraft
 from iarnet.analysis.backing_services import split_image_reference
 from iarnet.analysis.component_names import split_into_word_set
-from iarnet.models.analysis import AnalysisWarning
 from iarnet.models.container import ContainerOptions
 
 _IDLE_COMMAND = re.compile(r"(?:\S*sh -l?c )?(?:exec )?(?:tail -[fF] /dev/null|sleep (?:infinity|inf|\d{5,})|cat)")
@@ -88,5 +87,4 @@ def _runs_same_build(draft: ComponentDraft, other: ComponentDraft) -> bool:
 def _remove(app: AppDraft, draft: ComponentDraft, reason: str) -> None:
     app.drafts.remove(draft)
     app.edges = [edge for edge in app.edges if draft.name not in (edge.from_, edge.to)]
-    message = f"Skipped {draft.name}: {reason}."
-    app.warnings.append(AnalysisWarning(code="skipped", message=message, severity="info"))
+    app.skip_reasons[draft.name] = reason

@@ -4,12 +4,15 @@ See https://docs.docker.com/compose/how-tos/environment-variables/envvars/#compo
 """
 
 import posixpath
+import shlex
 
 from iarnet.analysis.base import RepoFiles
 from iarnet.analysis.component_names import did_you_mean
+from iarnet.analysis.declarations.compose.project_loader import COMPOSE_FILE_NAMES
 from iarnet.analysis.declarations.compose.secret_variables import exposed_secret_error
 from iarnet.analysis.declarations.interpolation import read_env_file
-from iarnet.errors import InvalidInput
+from iarnet.analysis.declarations.yaml_tree import get_yaml_node, load_yaml
+from iarnet.errors import InvalidComponent, InvalidInput
 from iarnet.models.variables import (
     COMPOSE_FILE,
     COMPOSE_PATH_SEPARATOR,
@@ -38,6 +41,22 @@ def find_selected_compose_files(files: RepoFiles) -> tuple[str, ...]:
         separator = DEFAULT_PATH_SEPARATOR
     where = f"{COMPOSE_FILE} in .env" if is_committed else COMPOSE_FILE
     return tuple(dict.fromkeys(_resolve_path(files, text, where) for text in value.split(separator) if text))
+
+
+def format_compose_file_options(files: RepoFiles, path: str) -> str:
+    """Return the options that select a Compose file, or `""` if it has no services.
+
+    A file with a service that has neither an image nor a build is merged into the default file next to it.
+    """
+    try:
+        services = get_yaml_node(load_yaml(files, path), "services")
+        specs = services.mapping("services").values() if services else ()
+    except InvalidComponent:
+        return ""
+    is_complete = all(any(get_yaml_node(spec, key) for key in ("image", "build", "extends")) for spec in specs)
+    defaults = [] if is_complete else files.find_by_name(COMPOSE_FILE_NAMES, posixpath.dirname(path) or ".", 1)
+    paths = dict.fromkeys([*defaults[:1], path]) if specs else ()
+    return " ".join(f"--compose-file {shlex.quote(each)}" for each in paths)
 
 
 def _resolve_path(files: RepoFiles, text: str, where: str) -> str:

@@ -62,9 +62,10 @@ def find_subproject_compose_file(files: RepoFiles) -> str | None:
     """Find the Compose file of the only directory that has one, such as a backend next to a front end."""
     found = [
         path
-        for path in files.find_by_name(COMPOSE_FILE_NAMES, depth=2)
+        for path in files.find_by_name(COMPOSE_FILE_NAMES, depth=4)
         if not is_auxiliary_dir(posixpath.dirname(path))
     ]
+    found = [path for path in found if path.count("/") == 1] or found
     return found[0] if len({posixpath.dirname(path) for path in found}) == 1 else None
 
 

@@ -1,6 +1,7 @@
 """Detection of components and dependencies from Compose files (https://compose-spec.io)."""
 
 import re
+import shlex
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field, replace
 from posixpath import dirname, join
@@ -43,6 +44,7 @@ from iarnet.analysis.declarations.dockerfile.reader import (
 )
 from iarnet.analysis.declarations.interpolation import LayeredVariables, VariableInterpolator, read_env_file
 from iarnet.analysis.declarations.yaml_tree import YamlNode
+from iarnet.analysis.directory_roles import find_manifests
 from iarnet.analysis.env_examples import ENV_EXAMPLE_SUFFIXES, is_portable_env_value
 from iarnet.analysis.generated_secrets import fill_secret_file
 from iarnet.analysis.image_source_dirs import find_image_source_dir
@@ -58,7 +60,7 @@ from iarnet.models.analysis import (
 from iarnet.models.component import BuildSpec, EnvVar, Volume
 from iarnet.models.container import ContainerFile, ContainerOptions, is_ipv4_address
 from iarnet.models.edge import Edge
-from iarnet.models.variables import COMPOSE_SETTINGS
+from iarnet.models.variables import ANALYSIS_SETTINGS
 
 
 class ComposeReader:
@@ -120,7 +122,7 @@ def _development_only_result(path: str) -> DeclarationResult:
 def _read_fallback(files: RepoFiles, path: str) -> DeclarationResult | None:
     """Read a file in a non-standard location.
 
-    It counts only if its build contexts exist and it runs code from this repository.
+    It counts only if its build contexts exist, and it runs code from this repository or there is no project.
     """
     try:
         found = _ProjectTranslator(files, path).translate()
@@ -134,7 +136,8 @@ def _read_fallback(files: RepoFiles, path: str) -> DeclarationResult | None:
     runs_own_code = len(images) < len(found.components) or any(
         find_image_source_dir(files, i, name) for name, i in images.items()
     )
-    return found if runs_own_code and all(files.paths(root) for root in roots if root) else None
+    has_project = bool(find_manifests(files, ".", 6) or find_runnable_dockerfiles(files))
+    return found if (runs_own_code or not has_project) and all(files.paths(root) for root in roots if root) else None
 
 
 def _is_external_network_warning(warning: AnalysisWarning) -> bool:
@@ -229,6 +232,7 @@ class _ProjectTranslator:
                 only=path,
             )
         self._report_variables()
+        self.declaration.paths = set(self.loader.loaded)
         return self.declaration
 
     def _load_project(self) -> ComposeProject:
@@ -285,7 +289,8 @@ class _ProjectTranslator:
         chosen: dict[str, YamlNode] = {}
         for name, service in services.items():
             if profiles[name] and not profiles[name] & (active | {"*", ""}) and "*" not in active:
-                message = f"{name} is skipped because its profile is not active. Set COMPOSE_PROFILES to enable it."
+                option = shlex.quote(f"COMPOSE_PROFILES={','.join(sorted({*active, min(profiles[name])}))}")
+                message = f"{name} is skipped because its profile is not active. To include it, pass --env {option}"
                 self._warn("profile-skipped", message, service, "info")
             else:
                 chosen[name] = service
@@ -392,7 +397,7 @@ class _ProjectTranslator:
             found = self._read_sample_env(entry)
         if entry.path not in (".env", join(dirname(self.path), ".env")):
             return found or {}
-        names = (name for name in self.app_variables if name not in COMPOSE_SETTINGS)
+        names = (name for name in self.app_variables if name not in ANALYSIS_SETTINGS)
         return (found or {}) | {name: self.app_variables[name] for name in names}
 
     def _read_sample_env(self, missing: service_fields.EnvFileEntry) -> dict[str, str]:

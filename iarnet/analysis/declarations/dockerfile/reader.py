@@ -102,7 +102,7 @@ def has_no_start_command(files: RepoFiles, build: BuildSpec) -> bool:
 def is_third_party_dockerfile(files: RepoFiles, path: str) -> bool:
     """Return whether a Dockerfile uses no repository files, so it packages a third-party program."""
     text = (files.text(path) or "").lower()
-    return not _copied_paths(files, path) and not any(
+    return not list_copied_paths(files, path) and not any(
         marker in text for marker in ("onbuild", "--mount=", "git clone")
     )
 
@@ -145,7 +145,7 @@ def check_dockerfile_buildable(files: RepoFiles, path: str) -> AnalysisWarning |
 def find_prebuilt_go_binary(files: RepoFiles, path: str) -> str:
     """Return the `COPY` source of a missing prebuilt Go binary, as written, or an empty string."""
     artifact = _missing_artifact(files, path)
-    missing = [source for source in _copied_paths(files, path) if _expand_source(files, path, source) == artifact]
+    missing = [source for source in list_copied_paths(files, path) if _expand_source(files, path, source) == artifact]
     is_go = bool(artifact) and files.exists(
         posixpath.normpath(posixpath.join(infer_project_directory(files, path), "go.mod"))
     )
@@ -281,7 +281,7 @@ def _join(directory: str, name: str) -> str:
 
 
 def _best_context(files: RepoFiles, path: str, directories: list[str]) -> str:
-    copied = [source for source in _copied_paths(files, path) if not VARIABLE_REFERENCE.search(source)]
+    copied = [source for source in list_copied_paths(files, path) if not VARIABLE_REFERENCE.search(source)]
     present = {
         directory: sum(_exists_in_context(files, directory, source) for source in copied) for directory in directories
     }
@@ -354,7 +354,7 @@ def _missing_artifact(files: RepoFiles, path: str) -> str:
     directory = posixpath.dirname(path) or "."
     if not has_manifest(files, infer_project_directory(files, path)):
         return ""
-    copied = _copied_paths(files, path)
+    copied = list_copied_paths(files, path)
     for source in copied:
         expanded = _expand_source(files, path, source)
         stem = re.split(r"[*?[]", expanded)[0]
@@ -434,7 +434,7 @@ def _preference(path: str) -> tuple[bool, bool, bool, str]:
     return "arm" in name or "aarch" in name, name not in _DEFAULT_NAMES, "default" not in name, name
 
 
-def _copied_paths(files: RepoFiles, path: str) -> list[str]:
+def list_copied_paths(files: RepoFiles, path: str) -> list[str]:
     """Return the context paths that a Dockerfile copies, plus its working directories below a `COPY .`."""
     try:
         commands = read_dockerfile_instructions(files, path)

@@ -1,8 +1,8 @@
 """Detection of components from Kubernetes manifests and Helm charts.
 
-A workload is matched to the source directory that has its image's name, or to the only unmatched directory. An
-unmatched image is run if it is a known backing service or an official image (`nginx:1.27`). Other images may be
-builds of code in this repository, and are skipped.
+A workload is matched to the source directory that has its image's name, or to the only unmatched directory that could
+be its source. An unmatched image is run if it is a known backing service or an official image (`nginx:1.27`), or if
+the repository has the source of no workload. Other images are often private, and run only on request.
 """
 
 import posixpath
@@ -31,6 +31,7 @@ from iarnet.errors import InvalidComponent
 from iarnet.models.analysis import AnalysisWarning
 
 _MAX_DEPTH = 4
+_GENERIC_DIRS = split_into_word_set("api app application backend code server service source src web")
 _OFFICIAL_IMAGES = split_into_word_set(
     "nginx httpd caddy traefik haproxy varnish adminer phpmyadmin mongo-express zookeeper consul vault"
 )
@@ -50,10 +51,8 @@ class KubernetesReader:
         declared = _read_workloads(manifests, declaration.warnings)
         taken = {entry.name for entry in declared}
         values = [entry for entry in read_helm_values(files, declaration.warnings) if entry.name not in taken]
-        _match_to_sources(
-            [*declared, *values], _source_directories(files), declaration, {entry.name for entry in values}
-        )
-        return declaration if declaration.components or declaration.warnings else None
+        _match_to_sources(files, [*declared, *values], declaration, {entry.name for entry in values})
+        return declaration if declaration.components or declaration.skipped or declaration.warnings else None
 
 
 def _read_workloads(manifests: KubernetesManifests, warnings: list[AnalysisWarning]) -> list[DeclaredComponent]:
@@ -125,52 +124,47 @@ def _source_directories(files: RepoFiles) -> dict[str, str]:
 
 
 def _match_to_sources(
-    declared: list[DeclaredComponent],
-    directories: dict[str, str],
-    declaration: DeclarationResult,
-    from_charts: set[str],
+    files: RepoFiles, declared: list[DeclaredComponent], declaration: DeclarationResult, from_charts: set[str]
 ) -> None:
-    matched: dict[str, str] = {}
-    for entry in list(declared):
-        directory = _find_source_directory(entry, directories)
-        if directory is not None and entry.name in from_charts and directory in matched.values():
-            declared.remove(entry)
-        elif directory is not None:
-            matched[entry.name] = directory
-    unmatched_images = {
-        _image_name(entry) for entry in declared if entry.name not in matched and not _is_third_party(entry)
-    }
-    unmatched_dirs = [directory for directory in directories.values() if directory not in matched.values()]
+    directories = _source_directories(files)
+    matched = {entry.name: found for entry in declared if (found := _find_source_directory(entry, directories))}
+    unmatched = [entry for entry in declared if entry.name not in matched and not _is_third_party(entry)]
+    possible = [
+        directory
+        for directory in directories.values()
+        if directory not in matched.values() and any(_could_build(files, directory, entry) for entry in unmatched)
+    ]
+    if len(possible) == len({_image_name(entry) for entry in unmatched}) == 1:
+        matched |= dict.fromkeys((entry.name for entry in unmatched), possible[0])
+        name, image, origin = unmatched[0].name, unmatched[0].facts["image"], unmatched[0].evidence[0]
+        message = f"{name} is assumed to be built from {possible[0]!r}. To pull it, pass --set {name}.image={image}"
+        declaration.warnings.append(
+            AnalysisWarning(
+                code="image-in-repository", message=message, file=origin.file, line=origin.line, severity="info"
+            )
+        )
     service_env = " ".join(
         v.value or "" for entry in declared if _is_backing_service(entry) for v in entry.facts.get("env", ())
     )
     for entry in declared:
-        directory = matched.get(entry.name)
-        if (
-            directory is None
-            and len(unmatched_dirs) == len(unmatched_images) == 1
-            and _image_name(entry) in unmatched_images
-        ):
-            directory = unmatched_dirs[0]
-        image, field_evidence = entry.facts["image"], entry.evidence[0]
-        if directory is not None:
-            entry.root = directory
+        is_chart = entry.name in from_charts
+        if entry.name in matched:
+            entry.root = matched[entry.name]
             del entry.facts["image"]
-        elif f"{entry.name}:" not in service_env and (
-            entry.name in from_charts or (directories and not _is_third_party(entry))
-        ):
-            message = f"{entry.name} is skipped: nothing in the repository builds its image {image}."
-            declaration.warnings.append(
-                AnalysisWarning(
-                    code="not-run",
-                    message=message,
-                    file=field_evidence.file,
-                    line=field_evidence.line,
-                    severity="info",
-                )
-            )
-            continue
-        declaration.components.append(entry)
+            if is_chart and any(other.root == entry.root for other in declaration.components):
+                entry.skip_reason = f"another workload runs {entry.root!r}"
+        elif f"{entry.name}:" not in service_env and (is_chart or ((matched or possible) and entry in unmatched)):
+            entry.skip_reason = f"nothing in the repository builds its image {entry.facts['image']}"
+        (declaration.skipped if entry.skip_reason else declaration.components).append(entry)
+
+
+def _could_build(files: RepoFiles, directory: str, declared: DeclaredComponent) -> bool:
+    """Return whether the directory has a generic name, or mentions the workload's port or image."""
+    if directory == "." or posixpath.basename(directory).lower() in _GENERIC_DIRS:
+        return True
+    words = (_image_name(declared), *(str(port.port) for port in declared.facts.get("ports", ())))
+    matches = files.grep(rf"\b(?:{'|'.join(words)})\b", directory, literals=words)
+    return any(match.path != declared.evidence[0].file for match in matches)
 
 
 def _find_source_directory(declared: DeclaredComponent, directories: dict[str, str]) -> str | None:

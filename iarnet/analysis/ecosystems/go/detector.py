@@ -22,7 +22,7 @@ from iarnet.analysis.ecosystems.go.source_scanner import (
     scan_go_packages,
 )
 from iarnet.analysis.ecosystems.manifests import find_line_number, has_regex_match, join_path
-from iarnet.analysis.ecosystems.profile_builder import format_loopback_warning
+from iarnet.analysis.ecosystems.profile_builder import build_library_profile, format_loopback_warning
 from iarnet.analysis.ecosystems.scan_results import (
     LOOPBACK_HOSTS,
     PortProtocol,
@@ -106,7 +106,8 @@ class GoDetector:
             return None
         mains = module.main_packages() if root == module_root else [root]
         if not mains:
-            return _library_profile(module, root, evidence)
+            facts = scan_go_packages(module, list(module.packages))
+            return build_library_profile(root, "go", dict.fromkeys(module.dependencies), evidence, facts)
         selected = (
             [_declared_main_package(module, mains, start)]
             if start
@@ -146,20 +147,6 @@ def _module_root(files: RepoFiles, root: str) -> str | None:
         if directory in ("", "."):
             return root if any(path.endswith(".go") for path in files.paths(root, 1)) else None
         directory = dirname(directory) or "."
-
-
-def _library_profile(module: GoModule, root: str, evidence: EvidenceCollector) -> ProjectProfile:
-    dependencies = frozenset(module.dependencies)
-    entries = tuple(evidence.entries)
-    return ProjectProfile(
-        root=root,
-        language="go",
-        kind="job",
-        dependencies=dependencies,
-        evidence=entries,
-        runnable=False,
-        context=root,
-    )
 
 
 def _binary_name(module: GoModule, directory: str) -> str:

@@ -145,7 +145,7 @@ class JavaDetector:
         if project.war and entry is None and project.main_class is None and not project.modules:
             return _war_profile(files, project, framework, facts, start, evidence)
         if not _is_runnable(project, framework, entry) or is_library_module(files, project):
-            return _library_profile(files, project, framework, evidence)
+            return _library_profile(files, project, framework, facts, evidence)
         kind = _component_kind(project, framework, facts)
         listener = find_primary_listener(facts)
         port = (
@@ -249,13 +249,18 @@ _CLIENT_IMPORTS = {
 
 
 def _library_profile(
-    files: RepoFiles, project: JavaProject, framework: str | None, evidence: EvidenceCollector
+    files: RepoFiles,
+    project: JavaProject,
+    framework: str | None,
+    facts: SourceScanResult,
+    evidence: EvidenceCollector,
 ) -> ProjectProfile:
     return ProjectProfile(
         root=project.root,
         language=_language(files, project.root),
         framework=framework,
         kind="job",
+        env=collect_env_vars(facts.env, evidence),
         dependencies=frozenset(project.dependencies),
         context=project.context,
         evidence=tuple(evidence.entries),

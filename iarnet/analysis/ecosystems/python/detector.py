@@ -5,7 +5,7 @@ import re
 import sys
 from collections.abc import Callable
 from dataclasses import dataclass, replace
-from posixpath import basename
+from posixpath import basename, relpath
 
 from packaging.utils import canonicalize_name
 
@@ -276,6 +276,7 @@ def _library_profile(scan: _ProjectScan) -> ProjectProfile:
         env=collect_env_vars(scan.merged_facts().env, scan.evidence),
         dependencies=frozenset(scan.project.dependencies),
         context=scan.root,
+        optional_env=frozenset(scan.merged_facts().optional_env),
         evidence=tuple(scan.evidence.entries),
         warnings=tuple(scan.evidence.warnings),
         runnable=False,
@@ -463,7 +464,8 @@ def _build_options(
         port=port,
         env=tuple((env_values | (_UV_ENV if uses_uv else {})).items()),
         member=project.member,
-        directory=root.removeprefix(join_path(project.context, "")) if project.context else ".",
+        local_packages=project.local_packages,
+        directory=relpath(f"/{root}", f"/{project.context or root}"),
     )
 
 

@@ -5,7 +5,7 @@ import configparser
 import re
 from dataclasses import dataclass, field
 from fnmatch import fnmatchcase
-from posixpath import dirname
+from posixpath import commonpath, dirname, relpath
 from typing import Any
 
 from packaging.requirements import InvalidRequirement, Requirement
@@ -14,6 +14,7 @@ from packaging.utils import canonicalize_name
 
 from iarnet.analysis.base import RepoFiles
 from iarnet.analysis.ecosystems.evidence import EvidenceCollector
+from iarnet.analysis.ecosystems.local_packages import find_local_packages
 from iarnet.analysis.ecosystems.manifests import (
     find_line_number,
     get_nested_mapping,
@@ -66,7 +67,9 @@ class PythonProject:
         install_files: The files that installing needs.
         vcs: A dependency is installed from Git.
         scm_version_vars: The variables that replace a version derived from Git tags.
-        context: The root of the uv workspace, in which the project has the name `member`.
+        context: The root of the uv workspace, in which the project has the name `member`; or the directory that
+            also holds `local_packages`.
+        local_packages: The repository's packages that the project depends on transitively, relative to it.
     """
 
     manager: str = "pip"
@@ -85,6 +88,7 @@ class PythonProject:
     scm_version_vars: tuple[str, ...] = ()
     context: str | None = None
     member: str | None = None
+    local_packages: tuple[str, ...] = ()
 
 
 def read_python_project(files: RepoFiles, root: str, evidence: EvidenceCollector) -> PythonProject:
@@ -105,6 +109,7 @@ def read_python_project(files: RepoFiles, root: str, evidence: EvidenceCollector
     project.inline_requirements += [] if project.requirements else installed
     _set_package_manager(document, file_names, project)
     _apply_uv_workspace(files, root, document, project)
+    _add_local_packages(files, root, project)
     space = read_huggingface_space_config(files, root)
     implicit = [space.requirement] if space and space.sdk not in project.dependencies else []
     project.dependencies |= {name for line in implicit for name in parse_requirement_names(line)}
@@ -278,6 +283,21 @@ def _apply_uv_workspace(files: RepoFiles, root: str, document: dict[str, Any], p
                 project.manager, project.install_files = "uv", []
                 project.context, project.member = directory, name
             return
+
+
+def _add_local_packages(files: RepoFiles, root: str, project: PythonProject) -> None:
+    """Add the repository's packages that the project needs, and widen the build context to hold them."""
+    directories = [root]
+    for directory in directories:
+        package = PythonProject()
+        _read_pyproject(read_toml(files, join_path(directory, "pyproject.toml")), package)
+        _read_setup(files, directory, package)
+        project.dependencies |= package.dependencies
+        found = find_local_packages(files, directory, "python", package.dependencies)
+        directories += [other for other in found if other not in directories]
+    project.local_packages = tuple(f"./{relpath(f'/{other}', f'/{root}')}" for other in directories[1:])
+    if project.local_packages and not project.member:
+        project.context = commonpath(directories) or "."
 
 
 def _python_version(

@@ -199,7 +199,7 @@ def test_skips_unmatched_image_with_warning() -> None:
     other = DEPLOYMENT.replace("orders", "billing").replace("acme/api", "acme/billing")
     analysis = analyze_files({**API, "k8s/a.yaml": DEPLOYMENT, "k8s/b.yaml": other})
     assert [c.name for c in analysis.components] == ["orders"]
-    [skipped] = [warning for warning in analysis.warnings if warning.code == "not-run"]
+    [skipped] = [warning for warning in analysis.warnings if warning.code == "left-out"]
     assert (skipped.file, skipped.line) == ("k8s/b.yaml", 1)
     assert "billing" in skipped.message
 

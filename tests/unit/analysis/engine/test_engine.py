@@ -175,7 +175,7 @@ def test_iarnet_yaml_takes_precedence_over_compose() -> None:
     assert names(analysis) == ["web", "db"]
     assert web.ports == (Port(port=9000, publish="exact", host_port=8088),)
     assert (web.working_dir, web.user) == ("/srv", "app")
-    assert set(codes(analysis)) == {"contradiction", "skipped"}
+    assert set(codes(analysis)) == {"contradiction", "not-used"}
 
 
 def test_a_compose_build_without_its_dockerfile_is_generated() -> None:
