@@ -34,26 +34,28 @@ def parse_offered_option(text: str) -> list[str]:
 
 
 def test_the_option_in_a_refusal_deploys_the_candidate(running: NodeProcess, repositories: Path) -> None:
-    source = repository(repositories / "refused", **PACKAGE, **{"scripts/preview.js": render_server("preview", 4100)})
-    error = expect_cli_error(running, "deploy", source.url, "--name", "refused", code="NothingToRun", status=3)
+    source = repository(
+        repositories / "unlisted", **PACKAGE, **{"scripts/preview.js": render_server("preview", 4100)}
+    )
+    error = expect_cli_error(running, "deploy", source.url, "--name", "unlisted", code="NothingToRun", status=3)
     assert "scripts/preview.js" in error["message"]
 
-    running.ok("deploy", source.url, "--name", "refused", *parse_offered_option(error["hint"]))
-    assert httpx.get(running.address("refused")).text == "preview"
-    running.ok("deploy", "refused")
-    assert httpx.get(running.address("refused")).text == "preview"
+    running.ok("deploy", source.url, "--name", "unlisted", *parse_offered_option(error["hint"]))
+    assert httpx.get(running.address("unlisted")).text == "preview"
+    running.ok("deploy", "unlisted")
+    assert httpx.get(running.address("unlisted")).text == "preview"
 
 
 def test_the_option_in_a_warning_deploys_the_other_candidate(running: NodeProcess, repositories: Path) -> None:
     """Case sinatra-file-name, second variant, with two such files."""
     servers = {"admin.js": render_server("admin", 4100), "shop.js": render_server("shop", 4200)}
-    source = repository(repositories / "two", **PACKAGE, **servers)
-    running.ok("deploy", source.url, "--name", "two")
-    assert httpx.get(running.address("two")).text == "admin"
+    source = repository(repositories / "two-servers", **PACKAGE, **servers)
+    running.ok("deploy", source.url, "--name", "two-servers")
+    assert httpx.get(running.address("two-servers")).text == "admin"
 
-    (warning,) = running.api("GET", "/api/v1/apps/two/analysis").json()["warnings"]
-    running.ok("deploy", "two", *parse_offered_option(warning["message"]))
-    assert httpx.get(running.address("two")).text == "shop"
+    (warning,) = running.api("GET", "/api/v1/apps/two-servers/analysis").json()["warnings"]
+    running.ok("deploy", "two-servers", *parse_offered_option(warning["message"]))
+    assert httpx.get(running.address("two-servers")).text == "shop"
 
 
 EXPRESS = "require('express')().get('/', (q, r) => r.send('shop')).listen(4100);\n"

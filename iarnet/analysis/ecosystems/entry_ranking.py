@@ -27,7 +27,7 @@ _TOOL_NAME = re.compile(
 
 
 class Signal(IntEnum):
-    """What the content of a file shows, strongest first."""
+    """The kind of program that a file contains, in order of preference."""
 
     SERVER = 0
     PROGRAM = 1
