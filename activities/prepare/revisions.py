@@ -16,6 +16,8 @@ from iarnet.models.activity_io import PrepareChangeInput
 from iarnet.models.analysis import (
     LEFT_OUT_WARNING,
     PLAN_NOTE_WARNINGS,
+    REWRITE_OFF_WARNING,
+    REWRITE_WARNING,
     SCHEDULE_NOT_RUN_WARNING,
     Analysis,
     AnalysisWarning,
@@ -46,6 +48,7 @@ from iarnet.planning.partial_deploy import build_partial_revision, validate_skip
 from iarnet.planning.plan_notes import describe_proxied_services
 from iarnet.planning.privileges import list_privileges, require_approved_privileges
 from iarnet.planning.promotion import describe_promotion, keep_promoted_images, promote_images
+from iarnet.planning.source_rewrites import replace_rewrite_warnings
 from iarnet.providers.base import ImageTags, Providers
 from iarnet.runtime import fault_injection
 from iarnet.secrets.base import SecretStore
@@ -282,7 +285,8 @@ class RevisionResolver:
 
     async def _list_analysis_notes(self, app: App, revision: Revision) -> tuple[str, ...]:
         _, analysis = await self._load_analysis(app, revision.commit, revision.settings)
-        return tuple(_format_note(warning) for warning in analysis.warnings if warning.code in PLAN_NOTE_WARNINGS)
+        warnings = replace_rewrite_warnings(analysis.warnings, revision.components)
+        return tuple(_format_note(warning) for warning in warnings if warning.code in PLAN_NOTE_WARNINGS)
 
     async def _describe_replaced_edits(self, running: Revision | None, new: Revision) -> tuple[str, ...]:
         """Warn if upstream code replaces edits that were saved on the node."""
@@ -496,9 +500,10 @@ class RevisionResolver:
 
 
 def _format_note(warning: AnalysisWarning) -> str:
-    if warning.code not in (SCHEDULE_NOT_RUN_WARNING, LEFT_OUT_WARNING):
+    if warning.code not in (SCHEDULE_NOT_RUN_WARNING, LEFT_OUT_WARNING, REWRITE_WARNING, REWRITE_OFF_WARNING):
         return warning.message
-    return f"warning: {format_location(warning.file or '', warning.line)}: {warning.message}"
+    prefix = "warning: " if warning.severity == "warning" else ""
+    return f"{prefix}{format_location(warning.file or '', warning.line)}: {warning.message}"
 
 
 def _get_nonce(prepare: PrepareChangeInput) -> str:

@@ -27,6 +27,7 @@ from iarnet.models.edge import Edge
 from iarnet.models.image_pin import PullPolicy
 from iarnet.models.job import JobSchedule
 from iarnet.models.rollout_strategy import RolloutStrategy
+from iarnet.models.source_rewrite import SourceRewrite
 
 ANALYSIS_EXAMPLE: dict[str, JsonValue] = {
     "tree": "4b825dc642cb6eb9a060e54bf8d69288fbee4904",
@@ -99,6 +100,8 @@ class DetectedComponent(Value):
     aliases: tuple[str, ...] = ()
     files: tuple[ContainerFile, ...] = ()
     container: ContainerOptions = ContainerOptions()
+    rewrites: tuple[SourceRewrite, ...] = ()
+    rewrite_source: bool = True
 
 
 class DetectedDag(Value):

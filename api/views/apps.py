@@ -27,6 +27,7 @@ from iarnet.models.variables import get_analysis_variables
 from iarnet.monitoring.published_ports import select_published_services
 from iarnet.monitoring.waiting_components import select_waiting_components
 from iarnet.planning.failover import WaitingComponent
+from iarnet.planning.source_rewrites import replace_rewrite_warnings
 from iarnet.providers.base import LOCAL_PROVIDER_ID
 from iarnet.store.base import Store
 
@@ -235,7 +236,9 @@ def build_app_view(records: AppRecords) -> AppView:
         edges=source.edges if source else (),
         addresses={c.name: c.addresses[0] for c in components if c.addresses},
         deployment=records.deployment,
-        warnings=records.analysis.warnings if records.analysis else (),
+        warnings=replace_rewrite_warnings(
+            records.analysis.warnings if records.analysis else (), source.components if source else ()
+        ),
     )
 
 

@@ -1,18 +1,21 @@
 """Mutable drafts of the application and its components. The first source to supply a fact takes precedence."""
 
+from collections.abc import Sequence
 from dataclasses import dataclass, field
-from posixpath import basename
+from posixpath import basename, relpath
 from typing import Any
 
 from iarnet.analysis.base import FieldEvidence, ProjectProfile
 from iarnet.analysis.component_names import make_unique_name, to_component_name
 from iarnet.analysis.dockerfiles.instructions import insert_before_user_instruction, runtime_uid
+from iarnet.analysis.dockerfiles.patches import patch_source_file
 from iarnet.analysis.service_catalog import BackingService
 from iarnet.models.analysis import AnalysisWarning, ComposeVariables, Evidence
 from iarnet.models.component import BuildSpec, Component, EnvVar, Volume
 from iarnet.models.container import ContainerFile
 from iarnet.models.edge import Edge
 from iarnet.models.resources import Resources
+from iarnet.models.source_rewrite import SourceRewrite
 
 _CONFLICT_CHECKED_FACTS = ("ports", "working_dir")
 _MIN_CONFLICT_CONFIDENCE = 0.7
@@ -42,6 +45,7 @@ class ComponentDraft:
     inferred: bool = False
     evidence: list[Evidence] = field(default_factory=list)
     warnings: list[AnalysisWarning] = field(default_factory=list)
+    rewrites: list[SourceRewrite] = field(default_factory=list)
 
     def merge_fact(self, name: str, value: Any, source: FieldEvidence | None = None, detector: str = "") -> None:
         """Set a fact unless a higher-priority source already has. A conflict becomes a warning."""
@@ -110,6 +114,18 @@ class ComponentDraft:
         """Add an instruction to the generated Dockerfile at a point where it still runs as root."""
         self.set_dockerfile(insert_before_user_instruction(self.generated_dockerfile, step))
 
+    def rewrite_lines(self, rewrites: Sequence[SourceRewrite]) -> bool:
+        """Make the generated image replace text in lines of source files, and return whether it does."""
+        before = self.generated_dockerfile
+        for file in dict.fromkeys(each.file for each in rewrites):
+            edits = dict.fromkeys(each for each in rewrites if each.file == file)
+            path = relpath(file, self.build.context) if self.build else file
+            patched, step = patch_source_file(self.generated_dockerfile, path, edits)
+            if patched != self.generated_dockerfile:
+                self.set_dockerfile(patched)
+                self.rewrites += [each.model_copy(update={"step": step}) for each in edits]
+        return self.generated_dockerfile != before
+
     @property
     def build(self) -> BuildSpec | None:
         """The build configuration, or None if the component runs a prebuilt image."""
@@ -168,6 +184,7 @@ class ComponentDraft:
             sorted(({name: v for name, v in self.env_reads.items() if name not in self.env} | self.env).items())
         )
         facts["volumes"] = self._merge_seeded_volumes()
+        facts["rewrites"] = tuple(dict.fromkeys((*(self.profile.rewrites if self.profile else ()), *self.rewrites)))
         return Component(**facts | {"name": self.name, "root": self.root or ".", "env": tuple(env.values())})
 
     def _merge_seeded_volumes(self) -> tuple[Volume, ...]:

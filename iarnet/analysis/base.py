@@ -14,6 +14,7 @@ from iarnet.models.analysis import AnalysisWarning, ComposeVariables
 from iarnet.models.component import ComponentKind, EnvVar, HealthCheck, Port
 from iarnet.models.edge import Edge
 from iarnet.models.resources import Resources
+from iarnet.models.source_rewrite import SourceRewrite
 
 CachedT = TypeVar("CachedT")
 
@@ -138,6 +139,8 @@ class ProjectProfile:
     """The command that runs database migrations, for an image that contains the project and its tools."""
     evidence: tuple[FieldEvidence, ...] = ()
     warnings: tuple[AnalysisWarning, ...] = ()
+    rewrites: tuple[SourceRewrite, ...] = ()
+    """The changes that `generated_dockerfile` makes to the source."""
     runnable: bool = True
     workers: tuple["ProjectProfile", ...] = ()
     """Additional processes in the same directory, such as a Celery worker next to a web server."""

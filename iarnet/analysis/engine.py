@@ -65,6 +65,7 @@ from iarnet.errors import InvalidComponent, NothingToRun
 from iarnet.models.analysis import Analysis, AnalysisWarning
 from iarnet.models.component import Component
 from iarnet.models.variables import COMMAND_PREFIX
+from iarnet.planning.source_rewrites import apply_rewrite_setting, replace_rewrite_warnings
 from iarnet.sources.base import SourceTree
 
 DECLARATION_READERS: tuple[DeclarationReader, ...] = (
@@ -219,14 +220,14 @@ def _build_analysis(tree: str, files: CachedRepoFiles, app: AppDraft) -> Analysi
         components=components,
         edges=tuple(sorted(app.edges, key=lambda edge: (edge.from_, edge.to))),
         evidence=(*(e for draft in app.drafts for e in draft.evidence), *app.evidence)[:MAX_EVIDENCE],
-        warnings=tuple(dict.fromkeys(warnings))[:MAX_WARNINGS],
+        warnings=replace_rewrite_warnings(tuple(dict.fromkeys(warnings))[:MAX_WARNINGS], components),
         compose_variables=app.compose_variables,
     )
 
 
 def _validate_component(draft: ComponentDraft) -> Component:
     try:
-        return draft.to_component()
+        return apply_rewrite_setting(draft.to_component())
     except ValidationError as error:
         first = error.errors()[0]
         field = ".".join(str(part) for part in first["loc"])

@@ -12,7 +12,7 @@ from iarnet.models.component import Component, HealthCheck
 from iarnet.models.variables import ALL_COMPONENTS
 
 # They describe how a component was detected. What runs follows from `build` and `command`.
-_DESCRIPTIVE_FIELDS = {"language", "framework", "start_command"}
+_DESCRIPTIVE_FIELDS = {"language", "framework", "start_command", "rewrites"}
 
 _Facts = dict[str, dict[str, Any]]
 """The settings of each component, by a name such as `replicas`, `env.PORT` or `needs.db`."""

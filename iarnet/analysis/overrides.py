@@ -48,6 +48,7 @@ from iarnet.models.job import JobSchedule
 from iarnet.models.listen_address import parse_host_ip
 from iarnet.models.scheduler import FAILURE_DOMAINS, parse_price
 from iarnet.models.variables import ALL_COMPONENTS, ANALYSIS_SETTINGS, format_variable_key, parse_variable_key
+from iarnet.planning.source_rewrites import apply_rewrite_setting, replace_rewrite_warnings
 
 HEALTH_FIELDS = ("type", "path", "service", "port", "command", "interval", "timeout", "start_period", "retries")
 LIMIT_FIELDS = tuple(CircuitBreakerLimits.model_fields)
@@ -101,8 +102,10 @@ def apply_overrides(analysis: Analysis, overrides: AppOverrides, app: str = "") 
             hint = f"Only {name}.env.NAME and {name}.file.NAME can be set from a secret."
             raise InvalidInput(f"{key} cannot be set from a secret.", where=key, hint=hint)
         evidence.append(Evidence(fact=key, value=f"secret {secret}", file="overrides", detector="user"))
+    final = apply_rollout_overrides([*map(apply_rewrite_setting, components.values())], overrides.values)
     changed = {
-        "components": apply_rollout_overrides([*components.values()], overrides.values),
+        "components": final,
+        "warnings": replace_rewrite_warnings(analysis.warnings, final),
         "evidence": tuple(evidence),
     }
     return connect_components(analysis.model_copy(update=changed), overrides.values)
@@ -383,6 +386,7 @@ def _parse_integer(value: str) -> int:
 _FIELD_SETTERS: dict[str, Callable[[Component, str], dict[str, Any]]] = {
     "replicas": lambda _, value: {"replicas": _parse_integer(value)},
     "singleton": lambda _, value: {"singleton": _parse_boolean(value)},
+    "rewrite_source": lambda _, value: {"rewrite_source": _parse_boolean(value)},
     "session_affinity": lambda _, value: {"session_affinity": None if value == "none" else value},
     "kind": _override_kind,
     "image": lambda _, value: {"image": value, "build": None},

@@ -59,6 +59,7 @@ def _export_component(component: Component, analysis: Analysis, overrides: AppOv
         "replicas": None if component.replicas == 1 else component.replicas,
         "pull_policy": None if component.pull_policy == "missing" else component.pull_policy,
         "singleton": component.singleton or None,
+        "rewrite_source": None if component.rewrite_source else False,
         "placement": placement
         and _drop_empty(
             {

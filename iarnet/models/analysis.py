@@ -42,7 +42,17 @@ SCHEDULE_NOT_RUN_WARNING = "schedule-not-run"
 LEFT_OUT_WARNING = "left-out"
 """Code of the warning that something which looks like part of the application does not run."""
 
-PLAN_NOTE_WARNINGS = (LEFT_OUT_WARNING, OVERRIDE_MERGED_WARNING, SAMPLE_VARIABLES_WARNING, SCHEDULE_NOT_RUN_WARNING)
+REWRITE_WARNING, REWRITE_OFF_WARNING = "source-rewrite", "source-rewrite-off"
+"""Codes of the entries that describe a source rewrite that is on, and one that is off."""
+
+PLAN_NOTE_WARNINGS = (
+    LEFT_OUT_WARNING,
+    OVERRIDE_MERGED_WARNING,
+    SAMPLE_VARIABLES_WARNING,
+    SCHEDULE_NOT_RUN_WARNING,
+    REWRITE_WARNING,
+    REWRITE_OFF_WARNING,
+)
 """Codes of the warnings that every plan and deployment shows as notes."""
 
 

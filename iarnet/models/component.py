@@ -12,6 +12,7 @@ from iarnet.models.listen_address import HostIp
 from iarnet.models.resources import MIB, Resources
 from iarnet.models.rollout_strategy import RolloutStrategy
 from iarnet.models.scheduler import MAX_PRICE, FailureDomain, PolicyName, Spread
+from iarnet.models.source_rewrite import SourceRewrite
 
 ComponentKind = Literal["web", "api", "worker", "database", "cache", "queue", "job", "static"]
 SessionAffinity = Literal["cookie", "client-ip"]
@@ -233,7 +234,7 @@ class Component(Value):
 
     `aliases` are additional host names by which other components reach it. `files` are copied into its container.
     A `singleton` never has two instances that run at the same time. Planning sets `image_pin` to what `image` names,
-    as often as `pull_policy` asks.
+    as often as `pull_policy` asks. `rewrites` lists the changes to its source, which apply if `rewrite_source`.
     """
 
     name: ComponentName
@@ -268,6 +269,8 @@ class Component(Value):
     files: tuple[ContainerFile, ...] = ()
     container: ContainerOptions = ContainerOptions()
     schedules: tuple[JobSchedule, ...] = Field(default=(), max_length=MAX_SCHEDULES_PER_COMPONENT)
+    rewrites: tuple[SourceRewrite, ...] = Field(default=(), exclude_if=lambda rewrites: not rewrites)
+    rewrite_source: bool = Field(default=True, exclude_if=lambda is_on: is_on)
 
     @property
     def privileged_capabilities(self) -> tuple[str, ...]:

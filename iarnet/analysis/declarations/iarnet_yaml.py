@@ -458,6 +458,7 @@ _FIELDS: dict[str, tuple[str, Callable[[YamlNode], Any]]] = {
     "volumes": ("volumes", _volumes),
     "replicas": ("replicas", _replicas),
     "singleton": ("singleton", lambda node: _boolean(node, "singleton")),
+    "rewrite_source": ("rewrite_source", lambda node: _boolean(node, "rewrite_source")),
     "schedules": ("schedules", _schedules),
     "placement": ("placement", _placement),
     "user": ("user", lambda node: node.text("user")),

@@ -7,6 +7,7 @@ from posixpath import normpath
 
 from iarnet.analysis.dockerfiles import instructions
 from iarnet.analysis.dockerfiles.static_site import NGINX_DOCUMENT_ROOT, NginxSite, nginx_stage
+from iarnet.models.source_rewrite import SourceRewrite
 
 
 @dataclass(frozen=True)
@@ -22,7 +23,7 @@ class NodeBuild:
         script: The package script that builds the application.
         command: The build command, if there is no script.
         turbo_strict_env: Turborepo hides environment variables that its configuration does not list.
-        prebuild_commands: Shell commands that modify the source before the build.
+        rewrites: Changes to the source before the build. Each `step` is a shell command.
         install_env: `NAME=value` variables for installing dependencies.
         output: The build output that nginx serves, relative to `directory`. If None, `start` runs instead.
         prune: Remove development dependencies after the build.
@@ -50,7 +51,7 @@ class NodeBuild:
     command: str = ""
     turbo: bool = False
     turbo_strict_env: bool = False
-    prebuild_commands: tuple[str, ...] = ()
+    rewrites: tuple[SourceRewrite, ...] = ()
     install_env: tuple[str, ...] = ()
     output: str | None = None
     site: NginxSite = field(default_factory=NginxSite)
@@ -117,7 +118,7 @@ def _build_stage(build: NodeBuild, workdir: str, name: str = "build") -> list[st
         *(f"ARG {name}" for name in (*build.build_args, *build.build_env)),
         *(
             f"RUN {command}" if workdir == "/app" else f"RUN cd {workdir} && {command}"
-            for command in build.prebuild_commands
+            for command in dict.fromkeys(rewrite.step for rewrite in build.rewrites)
         ),
         # Before version 1.6, Turborepo only works from the workspace root.
         instructions.format_run_instruction(*_build_command(build)) if _uses_turbo(build) else None,

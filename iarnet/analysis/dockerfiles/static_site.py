@@ -7,6 +7,7 @@ from iarnet.analysis.dockerfiles import instructions
 NGINX_PORT = 8080
 NGINX_COMMAND = "nginx -g 'daemon off;'"
 NGINX_DOCUMENT_ROOT = "/usr/share/nginx/html"
+URL_REWRITES_PATH = "/etc/nginx/url-rewrites.conf"
 _TEMP_PATHS = ("client_body", "proxy", "fastcgi", "uwsgi", "scgi")
 
 
@@ -58,8 +59,10 @@ def add_url_rewrites(dockerfile: str, ports: tuple[int, ...], origins: tuple[str
 
     This applies to `localhost` URLs with one of `ports`, and to `origins`, which start with `https://`.
     """
-    quoted = " ".join(f"'{line}'" for line in _rewrite_directives(ports, origins))
-    return dockerfile.replace(_ROOT_LOCATION, f"{quoted} {_ROOT_LOCATION}", 1)
+    # A pattern may match no file, so nginx also starts if the step is turned off.
+    dockerfile = dockerfile.replace(_ROOT_LOCATION, f"'include /etc/nginx/url-*.conf;' {_ROOT_LOCATION}", 1)
+    step = _write_file_step(URL_REWRITES_PATH, _rewrite_directives(ports, origins))
+    return instructions.insert_before_user_instruction(dockerfile, step)
 
 
 def add_socketio_proxy(dockerfile: str, address: str) -> str:

@@ -14,6 +14,7 @@ from iarnet.analysis.dockerfiles.instructions import chain_migration
 from iarnet.analysis.ecosystems.manifests import get_nested_mapping, get_nested_string, join_path
 from iarnet.analysis.ecosystems.node.manifests import NodeProject
 from iarnet.analysis.ecosystems.node.workspace_libraries import find_workspace_libraries
+from iarnet.models.source_rewrite import SourceRewrite
 
 _MIGRATION_COMMAND = re.compile(
     r"^[^#\n]*(?:migrat|\bdb[: ](?:push|upgrade|prepare|sync)|drizzle-kit push|alembic\b)", re.MULTILINE
@@ -87,12 +88,17 @@ def _workspace_library_command(files: RepoFiles, project: NodeProject) -> str:
     return ""
 
 
-def strip_build_migrations(project: NodeProject, build: str | None) -> Iterator[str]:
-    """Yield commands that remove migration steps from the build scripts, as no database is reachable in a build."""
+def strip_build_migrations(project: NodeProject, build: str | None) -> Iterator[SourceRewrite]:
+    """Yield rewrites that remove migration steps from the build scripts, as no database is reachable in a build."""
     for name in (f"pre{build}", build, f"post{build}") if build else ():
         text = project.scripts.get(name, "")
         if runs_migrations(text):
-            yield f"npm pkg set {shlex.quote(f'scripts.{name}={_without_migrations(text)}')}"
+            new, reason = (
+                _without_migrations(text),
+                f"The {name} script migrates a database that a build cannot reach",
+            )
+            step = f"npm pkg set {shlex.quote(f'scripts.{name}={new}')}"
+            yield SourceRewrite(file=project.manifest_path, old=text, new=new, reason=reason, step=step)
 
 
 def _without_migrations(script: str) -> str:

@@ -2,7 +2,7 @@
 
 import re
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from iarnet.analysis.base import ProjectProfile
 from iarnet.analysis.ecosystems import start_commands
@@ -139,6 +139,34 @@ def build_library_profile(
         warnings=tuple(evidence.warnings),
         runnable=False,
     )
+
+
+def warn_about_loopback(listener: SocketListener, text: str, evidence: EvidenceCollector) -> None:
+    """Warn if a listener binds to loopback, at the line of its file `text` that holds the address.
+
+    The address may be in the call, or in a variable, constant or flag default that the call uses.
+    """
+    lines = text.split("\n")[listener.line - 1 :]
+    call = " ".join(lines[:5] if lines and lines[0].endswith("(") else lines[:1])
+    names = _ADDRESS_NAME.findall(re.split(r"=>|\bfunc(?:tion)?\b", call[:1000])[0])
+    for name in names if listener.host in (None, "", *LOOPBACK_HOSTS) else ():
+        if found := re.search(_DEFINITION.format(name=name), text, re.MULTILINE):
+            if host := _LOOPBACK_LITERAL.search(found[0]):
+                line = text.count("\n", 0, found.start()) + 1
+                listener = replace(listener, host=host[1], line=line)
+                break
+            names += [each for each in _ADDRESS_NAME.findall(found[0]) if each not in names and len(names) < 10]
+    if listener.host and listener.host in LOOPBACK_HOSTS:
+        evidence.warn("loopback", format_loopback_warning(listener.host), listener.file, listener.line)
+
+
+_ADDRESS_NAME = re.compile(r"(?i)\b(\w{0,20}(?:host|addr|listen|bind)\w{0,20}|ip)\b(?!\s?[=:(])")
+_DEFINITION = (
+    r"^[ \t]{{0,40}}(?:(?:export )?(?:const|let|var) )?{name}(?::? str(?:ing)?)? {{0,20}}:?=[^\n]{{1,300}}(?<!,)$"
+    r"|(?:Var\w?\(&(?:\w{{1,40}}\.)?{name},|[\"']--{name}[\"'])[^\n]{{1,300}}"
+)
+"""An assignment statement, or the declaration of a Go or argparse flag."""
+_LOOPBACK_LITERAL = re.compile(r"[\"'`](127\.0\.0\.1|localhost)(?::\d*)?[\"'`]")
 
 
 def format_loopback_warning(host: str) -> str:

@@ -1,46 +1,44 @@
 """Servers that bind to localhost only, and so are unreachable in a container, or that accept only certain hosts."""
 
 import re
-from posixpath import relpath
 
-from iarnet.analysis.app_draft import AppDraft
+from iarnet.analysis.app_draft import AppDraft, ComponentDraft
 from iarnet.analysis.base import RepoFiles
-from iarnet.analysis.dockerfiles.patches import patch_source_file
-from iarnet.models.analysis import AnalysisWarning
+from iarnet.models.source_rewrite import SourceRewrite
 
-_LOCALHOST_SED = r"127\.0\.0\.1\|localhost"
-_LOCALHOST = re.compile(r"127\.0\.0\.1|localhost")
-_LIST_ASSIGNMENT = re.compile(r"= *[\[(]")
-_PORT_OPTION = re.compile(r"[{,\s]port\s{0,9}[:,}]")
-"""A `port` key in the options of a server that binds to localhost unless a host is given."""
+_LOOPBACK = "The server listens on localhost only, which is unreachable from outside its container"
+_RULES = (
+    ("allowed-hosts", r"(ALLOWED_HOSTS\b[^=]{0,40}= *[\[(])", r"\1'*', ", "Django rejects unlisted host names"),
+    ("loopback", r"([\"'`])(?:127\.0\.0\.1|localhost|\[?::1\]?)((?::\d*)?[\"'`])", r"\g<1>0.0.0.0\2", _LOOPBACK),
+    ("loopback", r"127\.0\.0\.1|localhost", "0.0.0.0", _LOOPBACK),
+    ("loopback", r"(?<=[{,\s])(port\s{0,9}[:,}])(?!.*host)", r"host: '0.0.0.0', \1", _LOOPBACK),
+)
+"""Warning code, pattern, replacement and reason. The first match applies; the last rule adds a JavaScript option."""
 
 
 def bind_all_interfaces(files: RepoFiles, app: AppDraft) -> None:
-    """Patch the bind address to `0.0.0.0`, or the allowed hosts to `*`, in the generated Dockerfile's build."""
+    """Rewrite the bind address to `0.0.0.0`, or the allowed hosts to `*`. The rewrite replaces the warning."""
     for draft in app.drafts:
-        for original in [warning for warning in draft.warnings if warning.code in _MESSAGES_BY_CODE]:
-            build = draft.build
-            command = _sed_command(files, original) if build and build.dockerfile_inline else None
-            if build and command:
-                path = relpath(original.file or "", build.context)
-                draft.set_dockerfile(patch_source_file(draft.generated_dockerfile, path, f"{original.line}{command}"))
-                message = f"{draft.name} {_MESSAGES_BY_CODE[original.code]}"
-                resolved = original.model_copy(update={"message": message, "severity": "info"})
-                draft.warnings[draft.warnings.index(original)] = resolved
+        for warning in [each for each in draft.warnings if each.code in ("loopback", "allowed-hosts") and each.line]:
+            file, line = warning.file or "", warning.line or 1
+            text = "".join((files.text(file) or "").split("\n")[line - 1 : line])
+            rules = _RULES if file.endswith((".js", ".ts", ".mjs", ".cjs")) and "host:" not in text else _RULES[:-1]
+            rewrites = [
+                SourceRewrite(file=file, line=line, old=found[0], new=found.expand(new), reason=reason)
+                for code, pattern, new, reason in rules
+                if code == warning.code and (found := re.search(pattern, text))
+            ]
+            if (warning.code == "loopback" and _is_default_overridden(draft, text)) or draft.rewrite_lines(
+                rewrites[:1]
+            ):
+                draft.warnings.remove(warning)
 
 
-_MESSAGES_BY_CODE = {
-    "loopback": "binds to localhost only. The image is patched to listen on all interfaces.",
-    "allowed-hosts": "accepts only certain host names. The image is patched to accept all of them.",
-}
-
-
-def _sed_command(files: RepoFiles, original: AnalysisWarning) -> str | None:
-    lines = (files.text(original.file or "") or "").split("\n")
-    line = lines[original.line - 1] if original.line and original.line <= len(lines) else ""
-    if original.code == "allowed-hosts":
-        return "s/= *[[(]/&'*', /" if _LIST_ASSIGNMENT.search(line) else None
-    if _LOCALHOST.search(line):
-        return f"s/{_LOCALHOST_SED}/0.0.0.0/"
-    js_without_host = (original.file or "").endswith((".js", ".ts", ".mjs", ".cjs")) and "host" not in line
-    return "s/\\bport\\b/host: '0.0.0.0', port/" if js_without_host and _PORT_OPTION.search(line) else None
+def _is_default_overridden(draft: ComponentDraft, line: str) -> bool:
+    """Return whether the line is the default of a flag that the command passes, or of a variable that is set."""
+    command = " ".join((draft.facts.get("start_command") or "", *(draft.facts.get("command") or ())))
+    flags = re.findall(r"[\"']-{0,2}(\w[\w-]{0,40})[\"']\s?,", line)
+    return any(re.search(rf"\s--?{flag}[\s=]", command) for flag in flags) or any(
+        draft.has_env(name) and not re.search(_RULES[2][1], draft.env_value(name) or "")
+        for name in re.findall(r"\b[A-Z_]{0,40}(?:HOST|ADDR|BIND|LISTEN)[A-Z_]{0,40}\b", line)
+    )

@@ -12,6 +12,7 @@ from posixpath import dirname, join, normpath, relpath
 from iarnet.analysis.app_draft import AppDraft, ComponentDraft
 from iarnet.analysis.base import FieldEvidence, GrepMatch, RepoFiles
 from iarnet.models.component import BuildSpec
+from iarnet.models.source_rewrite import SourceRewrite
 
 _COPY_INSTRUCTION = re.compile(r"^COPY (?:--chown=\S+ )?(?![-\[])(\S+) (\S+)$", re.MULTILINE)
 _SCRIPT_SUFFIXES = (".js", ".jsx", ".mjs", ".ts", ".tsx", ".vue", ".svelte")
@@ -42,6 +43,12 @@ def symlink_case_mismatched_paths(files: RepoFiles, app: AppDraft) -> None:
             )
             steps = f"RUN {steps}" if copied[2] == "." else f"RUN cd {copied[2]} && {steps}"
             draft.set_dockerfile(f"{copied.string[: copied.end()]}\n{steps}{copied.string[copied.end() :]}")
+            reason = "The code uses this path, which is valid only on Windows or macOS"
+            draft.rewrites += [
+                SourceRewrite(file=name, new=f"a symbolic link to `{file}`", reason=reason, step=step)
+                for name, file in sorted(links.items())
+                for *_, step in [_link_commands(files, name, file, source)]
+            ]
 
 
 def _first_directory_copy(files: RepoFiles, build: BuildSpec) -> re.Match[str] | None:

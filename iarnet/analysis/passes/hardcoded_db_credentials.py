@@ -7,16 +7,15 @@ import re
 from collections import defaultdict
 from collections.abc import Iterator
 from dataclasses import dataclass
-from posixpath import relpath
 
 from iarnet.analysis.app_draft import AppDraft, ComponentDraft
 from iarnet.analysis.backing_services import classify_connection_env
 from iarnet.analysis.base import FieldEvidence, RepoFiles
 from iarnet.analysis.database_credentials import set_database_credentials
-from iarnet.analysis.dockerfiles.patches import patch_source_file
 from iarnet.analysis.ecosystems.manifests import find_regex_matches, list_source_files
 from iarnet.analysis.passes.sql_init_scripts import find_sql_database_name
 from iarnet.analysis.required_services import detect_required_services
+from iarnet.models.source_rewrite import SourceRewrite
 
 _SOURCE_SUFFIXES = {"javascript": (".js", ".mjs", ".cjs", ".ts", "config.json"), "php": (".php",)}
 _SOURCE_SUFFIXES |= {
@@ -61,9 +60,9 @@ _PARTS = {
 
 @dataclass
 class _HardcodedConnection:
-    """Credentials found in the code. `host_lines` maps each file to the lines that contain the database host."""
+    """Credentials found in the code. `host_lines` maps each file to the database hosts in it, as (line, host)."""
 
-    host_lines: dict[str, set[int]]
+    host_lines: dict[str, set[tuple[int, str]]]
     parts: dict[str, str]
 
 
@@ -96,16 +95,18 @@ def adopt_hardcoded_credentials(files: RepoFiles, app: AppDraft) -> None:
                     del credentials["database"]
                 set_database_credentials(databases[service.key], service.key, credentials)
                 host = databases[service.key].name
-                for path, lines in hardcoded.host_lines.items():
-                    draft.set_dockerfile(
-                        patch_source_file(
-                            draft.generated_dockerfile, relpath(path, build.context), _sed_script(lines, host)
-                        )
-                    )
+                reason = f"The code connects to localhost, but the database runs as {host}"
+                draft.rewrite_lines(
+                    [
+                        SourceRewrite(file=path, line=line, old=old, new=host, reason=reason)
+                        for path, lines in hardcoded.host_lines.items()
+                        for line, old in sorted(lines)
+                    ]
+                )
                 path, lines = next(iter(hardcoded.host_lines.items()))
                 draft.add_evidence(
                     FieldEvidence(
-                        "database", f"localhost replaced with {databases[service.key].name}", path, min(lines)
+                        "database", f"localhost replaced with {databases[service.key].name}", path, min(lines)[0]
                     ),
                     "hardcoded_db_credentials",
                 )
@@ -135,7 +136,7 @@ def _find_connection(
         found = list(_connection_parts(text))
         for part, value, offset in found:
             if part == "host" and re.fullmatch(_LOCALHOST, value):
-                hardcoded.host_lines[path].add(text.count("\n", 0, offset) + 1)
+                hardcoded.host_lines[path].add((text.count("\n", 0, offset) + 1, value))
         if path in hardcoded.host_lines and not hardcoded.parts:
             ordered = found if path.endswith(".json") else reversed(found)
             hardcoded.parts = {part: value for part, value, _ in ordered}
@@ -178,7 +179,3 @@ def _assigned_parts(text: str) -> Iterator[tuple[str, str, int]]:
 
 
 _LISTEN_CALL = re.compile(r"\b(?:run|listen|serve)\w{0,9}\(")
-
-
-def _sed_script(lines: set[int], host: str) -> str:
-    return "; ".join(f"{line}s/localhost/{host}/g; {line}s/127[.]0[.]0[.]1/{host}/g" for line in sorted(lines))

@@ -13,6 +13,7 @@ from iarnet.analysis.component_defaults import SERVER_KINDS
 from iarnet.analysis.declarations.dockerfile.stages import read_image_workdir
 from iarnet.analysis.directory_roles import is_auxiliary_dir
 from iarnet.models.container import ContainerFile
+from iarnet.models.source_rewrite import SourceRewrite
 
 _RAILS_PRODUCTION_CONFIG = "config/environments/production.rb"
 _RAILS_FORCE_SSL = re.compile(r"^[ \t]{0,40}(config\.(?:force|assume)_ssl)[ \t]{0,9}=[ \t]{0,9}true\b", re.MULTILINE)
@@ -43,9 +44,12 @@ def disable_https_redirect(files: RepoFiles, app: AppDraft) -> None:
                 path=f"{read_image_workdir(files, build)}/config/initializers/iarnet.rb",
                 value=_RAILS_INITIALIZER,
             )
-            draft.add_file(file)
             line = text.count("\n", 0, found.start(1)) + 1
-            draft.add_evidence(FieldEvidence("files", f"{found[1]} = false", path, line), "force_https")
+            new, reason = f"{found[1]} = false", "Rails requires HTTPS, which needs a domain"
+            draft.rewrites.append(
+                SourceRewrite(file=path, line=line, old=found[0].strip(), new=new, reason=reason, container_file=file)
+            )
+            draft.add_evidence(FieldEvidence("files", new, path, line), "force_https")
         elif draft.profile and draft.kind in SERVER_KINDS:
             _warn_about_redirect(files, draft)
 

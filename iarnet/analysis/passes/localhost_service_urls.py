@@ -1,18 +1,17 @@
 """Server code that calls other components at a hard-coded localhost address, such as `http://localhost:8082`."""
 
 import re
-from collections import defaultdict
-from posixpath import basename, relpath
+from posixpath import basename
 
 from iarnet.analysis import address_references
 from iarnet.analysis.app_draft import AppDraft, ComponentDraft
 from iarnet.analysis.base import FieldEvidence, GrepMatch, RepoFiles
 from iarnet.analysis.component_names import split_into_word_set
 from iarnet.analysis.dependency_edges import add_edge_from_code_match
-from iarnet.analysis.dockerfiles.patches import patch_source_file
 from iarnet.analysis.ecosystems.node.frameworks import FRAMEWORKS
 from iarnet.analysis.kafka_listeners import find_advertised_kafka_port
 from iarnet.models.component import Port
+from iarnet.models.source_rewrite import SourceRewrite
 
 _MAX_LINES = 200
 _LOCALHOST_PORT = r"\b(?:localhost|127\.0\.0\.1):(\d{2,5})\b"
@@ -44,23 +43,24 @@ def rewrite_localhost_urls(files: RepoFiles, app: AppDraft) -> None:
             continue
         if draft.facts.get("framework") in _FRONTEND_FRAMEWORKS:  # Some of their code runs in the browser.
             continue
-        edits: dict[str, list[str]] = defaultdict(list)
+        rewrites: list[SourceRewrite] = []
         for match in _localhost_matches(files, app, draft)[:_MAX_LINES]:
             found = _resolve_port(app, draft, int(match.groups[0]), match.text)
             if found:
                 target, port = found
-                edits[match.path].append(_sed_command(match, f"{target.name}:{port}"))
+                reason = f"The code calls localhost, but that port belongs to {target.name}"
+                rewrites += [
+                    SourceRewrite(
+                        file=match.path, line=match.line, old=old, new=f"{target.name}:{port}", reason=reason
+                    )
+                    for old in re.findall(rf"\b(?:localhost|127\.0\.0\.1):{match.groups[0]}\b", match.text)
+                ]
                 origin = FieldEvidence(
                     "dependency", f"port {match.groups[0]} belongs to {target.name}", match.path, match.line, 0.8
                 )
                 draft.add_evidence(origin, "localhost_service_urls")
                 add_edge_from_code_match(app, draft, target, match)
-        dockerfile = build.dockerfile_inline
-        for path, commands in edits.items():
-            dockerfile = patch_source_file(
-                dockerfile, relpath(path, build.context), "; ".join(dict.fromkeys(commands))
-            )
-        draft.set_dockerfile(dockerfile)
+        draft.rewrite_lines(rewrites)
 
 
 def _localhost_matches(files: RepoFiles, app: AppDraft, draft: ComponentDraft) -> list[GrepMatch]:
@@ -93,8 +93,3 @@ def _resolve_port(app: AppDraft, source: ComponentDraft, port: int, line: str) -
 def _is_backend(draft: ComponentDraft) -> bool:
     """Return whether servers call this component. They only refer to a front end's address."""
     return draft.kind != "static" and draft.facts.get("framework") not in _FRONTEND_FRAMEWORKS
-
-
-def _sed_command(match: GrepMatch, address: str) -> str:
-    port = match.groups[0]
-    return rf"{match.line}s/\(localhost\|127[.]0[.]0[.]1\):{port}\b/{address}/g"

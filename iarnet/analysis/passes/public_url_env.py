@@ -4,11 +4,15 @@ If the code defaults to localhost, the variable is set explicitly so that a depl
 URL (see `iarnet/planning/public_urls.py`).
 """
 
+import json
+from posixpath import normpath
+
 from iarnet.analysis.app_draft import AppDraft, ComponentDraft
 from iarnet.analysis.base import RepoFiles
 from iarnet.analysis.component_defaults import SERVER_KINDS
 from iarnet.analysis.dockerfiles.patches import add_startup_step
 from iarnet.models.component import BROWSER_ENV_PREFIXES
+from iarnet.models.source_rewrite import SourceRewrite
 from iarnet.planning.public_urls import LOCALHOST_URL_PREFIX, PUBLIC_URL_VARIABLE
 
 
@@ -37,6 +41,10 @@ def rewrite_nextjs_public_urls(_files: RepoFiles, app: AppDraft) -> None:
                     edit = f'xargs -r sed -i "s#{variable.value}#${name}#g"'
                     step = f"grep -rlsF {variable.value} .next/static | {edit}"
                     draft.set_dockerfile(add_startup_step(draft.generated_dockerfile, step))
+                    reason = "The browser bundle is built before the public URL is known"
+                    file, old = normpath(f"{draft.root}/.next/static"), variable.value or ""
+                    step = json.dumps(step)[1:-1]
+                    draft.rewrites.append(SourceRewrite(file=file, old=old, new=f"${name}", reason=reason, step=step))
 
 
 def _localhost_defaults(draft: ComponentDraft) -> dict[str, str]:

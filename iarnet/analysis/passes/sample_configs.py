@@ -9,6 +9,7 @@ from posixpath import basename, normpath
 from iarnet.analysis.app_draft import AppDraft, ComponentDraft
 from iarnet.analysis.base import FieldEvidence, RepoFiles
 from iarnet.analysis.ecosystems.manifests import join_path, list_file_names
+from iarnet.models.source_rewrite import SourceRewrite
 
 _MARKUP = re.compile(r"</?\w{1,10}>|\]\([^()\s]{1,300}\)|[\[`*\"']")
 """HTML and Markdown markup to strip. A link's text is kept."""
@@ -26,7 +27,9 @@ def copy_sample_configs(files: RepoFiles, app: AppDraft) -> None:
     for draft in app.drafts:
         if draft.profile and draft.user:
             for source, target in _documented_copies(files, draft).items():
-                draft.add_build_step(f"RUN cp {source} {target} && chown {draft.user} {target}")
+                draft.add_build_step(step := f"RUN cp {source} {target} && chown {draft.user} {target}")
+                file, reason = join_path(draft.root or ".", target), "The documentation asks to create this file"
+                draft.rewrites.append(SourceRewrite(file=file, new=f"a copy of `{source}`", reason=reason, step=step))
 
 
 def _documented_copies(files: RepoFiles, draft: ComponentDraft) -> dict[str, str]:

@@ -17,6 +17,7 @@ from iarnet.models.edge import Edge
 from iarnet.models.job import JobSchedule
 from iarnet.models.resources import MIB, Resources
 from iarnet.models.rollout_strategy import RolloutStrategy
+from iarnet.models.source_rewrite import SourceRewrite
 
 API = Component(
     name="order-api",
@@ -52,6 +53,11 @@ API = Component(
     singleton=True,
     rollout=RolloutStrategy(strategy="canary", steps=(5, 50), header="X-Beta=1", keep_s=1.5, is_inherited=True),
     pull_policy="always",
+    rewrites=(
+        SourceRewrite(file="a.py", line=3, old="a", new="b", reason="c", step="FROM"),
+        SourceRewrite(file="b", new="b", reason="c", container_file=ContainerFile(name="c", path="/c", value="")),
+    ),
+    rewrite_source=False,
     placement=PlacementConstraints(
         providers=("a", "b"),
         regions=("eu",),

@@ -22,9 +22,8 @@ from iarnet.analysis.ecosystems.go.source_scanner import (
     scan_go_packages,
 )
 from iarnet.analysis.ecosystems.manifests import find_line_number, has_regex_match, join_path
-from iarnet.analysis.ecosystems.profile_builder import build_library_profile, format_loopback_warning
+from iarnet.analysis.ecosystems.profile_builder import build_library_profile, warn_about_loopback
 from iarnet.analysis.ecosystems.scan_results import (
-    LOOPBACK_HOSTS,
     PortProtocol,
     SocketListener,
     SourceScanResult,
@@ -242,6 +241,8 @@ def _service_profile(
     env_values = _port_env_values(main, listener, port)
     env = collect_env_vars(facts.env, evidence, env_values)
     _record_evidence(module, main, framework, listener, port, evidence)
+    if port and listener:
+        warn_about_loopback(listener, files.text(listener.file) or "", evidence)
     if port and (route := find_health_route(facts)):
         evidence.add("health", route.path, route.file, route.line)
     workspace = _workspace_root(files, module)
@@ -354,8 +355,6 @@ def _record_evidence(
         evidence.add("ports", port, listener.file, listener.line)
     elif port:
         evidence.add("ports", port, file, line, 0.6)
-    if port and listener and listener.host in LOOPBACK_HOSTS:
-        evidence.warn("loopback", format_loopback_warning(listener.host), listener.file, listener.line)
 
 
 def _build_context(module: GoModule) -> str:

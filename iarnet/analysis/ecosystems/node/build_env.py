@@ -9,9 +9,11 @@ import shlex
 from collections.abc import Iterator
 
 from iarnet.analysis.base import RepoFiles
+from iarnet.analysis.ecosystems.manifests import join_path
 from iarnet.analysis.ecosystems.node.manifests import NodeProject
 from iarnet.analysis.ecosystems.scan_results import SourceScanResult
 from iarnet.models.component import BROWSER_ENV_PREFIXES
+from iarnet.models.source_rewrite import SourceRewrite
 
 _SKIP_VALIDATION = "SKIP_ENV_VALIDATION"
 _API_KEY = re.compile(r"\w{1,60}_(?:API|SECRET)_KEY")
@@ -61,15 +63,18 @@ def _placeholder_value(project: NodeProject, name: str) -> str:
     return next((value for pattern, value in _PLACEHOLDERS if pattern.fullmatch(name)), "1" * 32)
 
 
-def make_sveltekit_env_dynamic(project: NodeProject, facts: SourceScanResult) -> Iterator[str]:
-    """Yield commands that make SvelteKit read `$env/static/private` variables at startup.
+def make_sveltekit_env_dynamic(project: NodeProject, facts: SourceScanResult) -> Iterator[SourceRewrite]:
+    """Yield a rewrite that makes SvelteKit read `$env/static/private` variables at startup.
 
     SvelteKit otherwise inlines them at build time, where no deployment can change them.
     """
     if names := sorted(name for name in facts.inlined_env if not name.startswith(BROWSER_ENV_PREFIXES)):
         code = f"import {{ env }} from '$env/dynamic/private'; export const {{ {', '.join(names)} }} = env;"
-        yield f"mkdir -p src/lib/server && echo {shlex.quote(code)} > src/{_RUNTIME_ENV_MODULE.replace('$', '')}"
-        yield f"grep -rl '$env/static/private' src | xargs sed -i 's#$env/static/private#{_RUNTIME_ENV_MODULE}#'"
+        old, new = "$env/static/private", _RUNTIME_ENV_MODULE
+        step = f"mkdir -p src/lib/server && echo {shlex.quote(code)} > src/{new.replace('$', '')}"
+        step += f" && grep -rl '{old}' src | xargs sed -i 's#{old}#{new}#'"
+        reason = "SvelteKit would store the build's placeholder values in the image"
+        yield SourceRewrite(file=join_path(project.root, "src"), old=old, new=new, reason=reason, step=step)
 
 
 _RUNTIME_ENV_MODULE = "$lib/server/settings-of-deployment.js"

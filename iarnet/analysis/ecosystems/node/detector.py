@@ -45,9 +45,8 @@ from iarnet.analysis.ecosystems.node.monorepo_apps import (
 from iarnet.analysis.ecosystems.node.prisma import scan_prisma_datasource
 from iarnet.analysis.ecosystems.node.source_scanner import SOURCE_SUFFIXES, find_imported_packages, scan_node_sources
 from iarnet.analysis.ecosystems.node.workspace_libraries import find_workspace_libraries
-from iarnet.analysis.ecosystems.profile_builder import format_loopback_warning
+from iarnet.analysis.ecosystems.profile_builder import warn_about_loopback
 from iarnet.analysis.ecosystems.scan_results import (
-    LOOPBACK_HOSTS,
     PortProtocol,
     SocketListener,
     SourceScanResult,
@@ -219,6 +218,7 @@ def _service_profile(
     env_values = {} if is_static else _port_env_values(framework, process, listener, port)
     env = collect_env_vars(facts.env, evidence, env_values)
     _record_evidence(files, project, framework, process, listener, port, evidence)
+    build = _build_options(files, project, framework, facts, process, port, env_values)
     return ProjectProfile(
         root=project.root,
         language=_language(files, project),
@@ -232,9 +232,8 @@ def _service_profile(
             "static" if is_static else framework.name if framework else "node", language="node"
         ),
         dependencies=frozenset(project.runtime_dependencies),
-        generated_dockerfile=generate_node_dockerfile(
-            _build_options(files, project, framework, facts, process, port, env_values)
-        ),
+        generated_dockerfile=generate_node_dockerfile(build),
+        rewrites=build.rewrites,
         context=project.context,
         optional_env=frozenset(facts.optional_env),
         port_env=listener.env_var if listener and not is_static else None,
@@ -316,8 +315,8 @@ def _record_evidence(
         evidence.add("ports", port, process.file, process.line, 0.6)
     if process.serving.warning:
         evidence.warn("adapter", process.serving.warning, project.manifest_path)
-    if port and listener and listener.host in LOOPBACK_HOSTS and process.serving.output is None:
-        evidence.warn("loopback", format_loopback_warning(listener.host), listener.file, listener.line)
+    if port and listener and process.serving.output is None:
+        warn_about_loopback(listener, files.text(listener.file) or "", evidence)
 
 
 def _health_check(
@@ -388,8 +387,8 @@ def _build_options(
         command=project.monorepo_build or (framework.build if framework and needs_build and not script else ""),
         turbo=project.turbo,
         turbo_strict_env=project.turbo_strict_env,
-        prebuild_commands=(
-            *process.serving.prebuild_commands,
+        rewrites=(
+            *process.serving.rewrites,
             *migration_commands.strip_build_migrations(project, script),
             *make_sveltekit_env_dynamic(project, facts),
         ),

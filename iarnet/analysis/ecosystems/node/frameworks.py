@@ -9,6 +9,7 @@ from iarnet.analysis.dockerfiles.static_site import NginxSite
 from iarnet.analysis.ecosystems import start_commands
 from iarnet.analysis.ecosystems.manifests import get_nested_mapping, get_nested_string, join_path, read_json
 from iarnet.analysis.ecosystems.node.manifests import NodeProject
+from iarnet.models.source_rewrite import SourceRewrite
 
 SINGLE_PAGE_APP = NginxSite(fallback="/index.html")
 
@@ -45,8 +46,8 @@ class NodeServingPlan:
     """Packages that `start` needs and the project doesn't declare."""
     build_env: tuple[str, ...] = ()
     """Environment variables of the build, as `NAME=value`."""
-    prebuild_commands: tuple[str, ...] = ()
-    """Commands that adapt the project to self-hosting before the build."""
+    rewrites: tuple[SourceRewrite, ...] = ()
+    """Changes that adapt the project to self-hosting before the build."""
 
 
 _PORT_ENV = (("PORT", "{port}"),)
@@ -337,13 +338,13 @@ def _plan_astro(project: NodeProject, config: str) -> NodeServingPlan:
         return NodeServingPlan(start="node ./dist/server/entry.mjs")
     if _ASTRO_SERVER_OUTPUT.search(config):
         return NodeServingPlan(
-            start="node ./dist/server/entry.mjs", prebuild_commands=_astro_node_adapter_commands(project)
+            start="node ./dist/server/entry.mjs", rewrites=(_replace_astro_adapter(project, config),)
         )
     return NodeServingPlan(output="dist", site=NginxSite())
 
 
-def _astro_node_adapter_commands(project: NodeProject) -> tuple[str, ...]:
-    """Return commands that replace Astro's cloud adapter with the Node.js adapter of a matching version."""
+def _replace_astro_adapter(project: NodeProject, config: str) -> SourceRewrite:
+    """Return a rewrite that replaces Astro's cloud adapter with the Node.js adapter of a matching version."""
     version_range = get_nested_string(project.package, "dependencies", "astro") or get_nested_string(
         project.package, "devDependencies", "astro"
     )
@@ -353,7 +354,14 @@ def _astro_node_adapter_commands(project: NodeProject) -> tuple[str, ...]:
     code = "import site from './cloud.$f'; import node from '@astrojs/node'; "
     code += "export default { ...site, adapter: node({ mode: 'standalone' }) };"
     patch_config = f'f=$(ls astro.config.*) && mv $f cloud.$f && echo "{code}" > $f'
-    return f"{project.manager} {add} @astrojs/node@{release}", patch_config
+    adapter = re.search(r"\badapter\s{0,9}:\s{0,9}\w{1,40}", config)
+    return SourceRewrite(
+        file=join_path(project.root, "astro.config.*"),
+        old=adapter[0] if adapter else "adapter: undefined",
+        new="adapter: node({ mode: 'standalone' })",
+        reason="Astro builds a standalone server only with @astrojs/node",
+        step=f"{project.manager} {add} @astrojs/node@{release} && {patch_config}",
+    )
 
 
 _NODE_ADAPTER_BY_ASTRO = {"3": "6", "4": "8", "5": "9", "6": "10"}

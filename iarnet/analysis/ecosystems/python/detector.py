@@ -23,7 +23,7 @@ from iarnet.analysis.ecosystems.manifests import (
     list_file_names,
     list_source_files,
 )
-from iarnet.analysis.ecosystems.profile_builder import format_loopback_warning
+from iarnet.analysis.ecosystems.profile_builder import warn_about_loopback
 from iarnet.analysis.ecosystems.python.entry_points import (
     ENTRY_FILES,
     LONG_RUNNING_CODE,
@@ -52,7 +52,6 @@ from iarnet.analysis.ecosystems.python.process import PythonProcess
 from iarnet.analysis.ecosystems.python.undeclared_imports import PACKAGE_BY_IMPORT, find_undeclared_packages
 from iarnet.analysis.ecosystems.python.version_caps import version_caps_from_pins, version_caps_from_usage
 from iarnet.analysis.ecosystems.scan_results import (
-    LOOPBACK_HOSTS,
     PortProtocol,
     SocketListener,
     SourceScanResult,
@@ -422,13 +421,8 @@ def _record_evidence(
             process.line,
             0.6 if start_commands.parse_port(process.start) is None else 0.9,
         )
-    if (
-        process.binds_in_code
-        and listener
-        and listener.host in LOOPBACK_HOSTS
-        and "GRADIO" not in (listener.env_var or "")
-    ):
-        evidence.warn("loopback", format_loopback_warning(listener.host), listener.file, listener.line)
+    if process.binds_in_code and listener and "GRADIO" not in (listener.env_var or ""):
+        warn_about_loopback(listener, files.text(listener.file) or "", evidence)
 
 
 def _import_line(files: RepoFiles, process: PythonProcess) -> int | None:

@@ -128,7 +128,7 @@ def test_astro_cloud_adapter_is_replaced_with_node_adapter() -> None:
     assert profile.start_command == "node ./dist/server/entry.mjs"
     dockerfile = profile.generated_dockerfile or ""
     assert (
-        dockerfile.index("@astrojs/node@9\n")
+        dockerfile.index("@astrojs/node@9 && ")
         < dockerfile.index("adapter: node(")
         < dockerfile.index('"run", "build"')
     )

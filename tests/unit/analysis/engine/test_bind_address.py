@@ -19,8 +19,8 @@ def test_generated_image_binds_all_interfaces() -> None:
     assert api.build
     lines = (api.build.dockerfile_inline or "").split("\n")
     at = lines.index("COPY . .")
-    assert lines[at + 1] == r"""RUN ["sed", "-i", "4s/127\\.0\\.0\\.1\\|localhost/0.0.0.0/", "./main.go"]"""
-    assert [(warning.code, warning.severity) for warning in analysis.warnings] == [("loopback", "info")]
+    assert lines[at + 1] == r"""RUN ["sed", "-i", "4s/\"localhost:8080\"/\"0.0.0.0:8080\"/g", "./main.go"]"""
+    assert [(warning.code, warning.severity) for warning in analysis.warnings] == [("source-rewrite", "info")]
 
 
 def test_repository_dockerfile_is_not_patched() -> None:
@@ -33,7 +33,7 @@ def test_adds_missing_host_option() -> None:
     files = {"package.json": '{"scripts": {"start": "nest start"}, "dependencies": {"@nestjs/core": "1"}}'}
     [users] = analyze_files(files | {"src/main.ts": main}).components
     assert users.build
-    assert r"""RUN ["sed", "-i", "3s/\\bport\\b/host: '0.0.0.0', port/", "./src/main.ts"]""" in (
+    assert r"""RUN ["sed", "-i", "3s/\\bport:/host: '0.0.0.0', port:/g", "./src/main.ts"]""" in (
         users.build.dockerfile_inline or ""
     )
 
@@ -48,5 +48,7 @@ def test_django_allows_all_hosts(hosts: str) -> None:
     analysis = analyze(InMemorySourceTree(files))
     build = analysis.components[0].build
     assert build
-    assert """RUN ["sed", "-i", "2s/= *[[(]/&'*', /", "./shop/settings.py"]""" in (build.dockerfile_inline or "")
-    assert [(warning.code, warning.severity) for warning in analysis.warnings] == [("allowed-hosts", "info")]
+    [rewrite] = analysis.components[0].rewrites
+    assert (rewrite.line, rewrite.old, rewrite.new) == (2, f"ALLOWED_HOSTS = {hosts[0]}", f"{rewrite.old}'*', ")
+    assert f'RUN ["sed", "-i", {rewrite.step}, "./shop/settings.py"]' in (build.dockerfile_inline or "")
+    assert [(warning.code, warning.severity) for warning in analysis.warnings] == [("source-rewrite", "info")]

@@ -36,14 +36,14 @@ def env(component: Component) -> dict[str, str | None]:
 def test_database_adopts_hardcoded_credentials(path: str, code: str) -> None:
     manifest = {"package.json": NODE % "mysql2"} if path == "a.js" else {}
     dockerfile, database = dockerfile_and_database({path: code, **manifest})
-    assert f'RUN ["sed", "-i", "2s/localhost/mysql/g; 2s/127[.]0[.]0[.]1/mysql/g", "./{path}"]\n' in dockerfile
+    assert rf'RUN ["sed", "-i", "2s/\\blocalhost\\b/mysql/g", "./{path}"]' in dockerfile
     assert env(database) == {"MYSQL_ALLOW_EMPTY_PASSWORD": "yes", "MYSQL_DATABASE": "shop"}
 
 
 def test_patches_hardcoded_url() -> None:
     code = f"{SERVER}mongoose.connect('mongodb://127.0.0.1:27017/shop')"
     dockerfile, database = dockerfile_and_database({"package.json": NODE % "mongoose", "a.js": code})
-    assert 'RUN ["sed", "-i", "2s/localhost/mongo/g; 2s/127[.]0[.]0[.]1/mongo/g", "./a.js"]\n' in dockerfile
+    assert r'RUN ["sed", "-i", "2s/\\b127\\.0\\.0\\.1\\b/mongo/g", "./a.js"]' in dockerfile
     assert env(database) == {}
 
 
@@ -51,11 +51,11 @@ def test_bind_address_is_not_patched() -> None:
     login = "mysql.createConnection({host: 'localhost', user: 'root', password: 'a', database: 'shop'})"
     code = f"{login}\nconst hostname = '127.0.0.1'\n{SERVER}"
     dockerfile, _ = dockerfile_and_database({"package.json": NODE % "mysql2", "a.js": code})
-    assert 'RUN ["sed", "-i", "1s/localhost/mysql/g; 1s/127[.]0[.]0[.]1/mysql/g", "./a.js"]\n' in dockerfile
+    assert r'RUN ["sed", "-i", "1s/\\blocalhost\\b/mysql/g", "./a.js"]' in dockerfile
     login = "db = mysql.connector.connect(host='localhost', user='root', password='a', database='shop')"
     code = f"app = flask.Flask('a')\n{login}\napp.run(host='127.0.0.1')"
     dockerfile, _ = dockerfile_and_database({"requirements.txt": "flask\nmysql-connector-python", "app.py": code})
-    assert 'RUN ["sed", "-i", "2s/localhost/mysql/g; 2s/127[.]0[.]0[.]1/mysql/g", "./app.py"]\n' in dockerfile
+    assert r'RUN ["sed", "-i", "2s/\\blocalhost\\b/mysql/g", "./app.py"]' in dockerfile
 
 
 def test_takes_database_name_from_sql_file() -> None:
@@ -122,7 +122,8 @@ def test_go_connection_strings(driver: str, address: str, expected: dict[str, st
     dockerfile, database = dockerfile_and_database(
         {"go.mod": f"module shop\n\nrequire {driver} v1.0.0\n", "main.go": main}
     )
-    assert f"4s/localhost/{database.name}/g" in dockerfile
+    host = r"127\\.0\\.0\\.1" if "mysql" in driver else "localhost"
+    assert rf"4s/\\b{host}\\b/{database.name}/g" in dockerfile
     assert expected.items() <= env(database).items()
 
 

@@ -133,6 +133,7 @@ def test_localhost_servers_bind_all_interfaces(name: str, text: str, line: int) 
     files["src/a/test/application.yml"] = "server:\n  address: localhost\n"
     [component] = analyze(InMemorySourceTree(files)).components
     assert component.build
-    assert f'"{line}s/127\\\\.0\\\\.0\\\\.1\\\\|localhost/0.0.0.0/", "./{name}"' in (
-        component.build.dockerfile_inline or ""
-    )
+    [rewrite] = component.rewrites
+    assert (rewrite.file, rewrite.line, rewrite.new.strip('"')) == (name, line, "0.0.0.0")
+    assert rewrite.old.strip('"') in ("localhost", "127.0.0.1")
+    assert f'{rewrite.step}, "./{name}"' in (component.build.dockerfile_inline or "")

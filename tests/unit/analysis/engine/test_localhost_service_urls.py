@@ -27,7 +27,8 @@ def orders_dockerfile(analysis: Analysis) -> str:
 @pytest.mark.parametrize("host", ["localhost", "127.0.0.1"])
 def test_patches_address_to_the_component(host: str) -> None:
     found = analyze_shop(f"fetch('http://{host}:4001/users')")
-    assert r'2s/\\(localhost\\|127[.]0[.]0[.]1\\):4001\\b/users:4001/g", "./index.js"' in orders_dockerfile(found)
+    escaped = host.replace(".", r"\\.")
+    assert rf'2s/\\b{escaped}:4001\\b/users:4001/g", "./index.js"' in orders_dockerfile(found)
     assert ("orders", "users") in {(edge.from_, edge.to) for edge in found.edges}
 
 
