@@ -93,6 +93,8 @@ class RecoveryActivities:
         if instance and instance.is_restarting and (spec := await self._get_spec(target)):
             await self._providers.get(target.provider_id).wait_ready(spec, "healthy", instance)
             return
+        if instance and (spec := await self._get_spec(target)) and spec.is_completed_by(instance):
+            return
         result = await self.restart_instance(target)
         if result.outcome in ("failed", "gone"):
             raise InstanceFailed(
@@ -111,6 +113,8 @@ class RecoveryActivities:
                 return RestartResult(outcome="ignored")
             provider = self._providers.get(target.provider_id)
             before = await provider.inspect(target.instance)
+            if before is None and await self._was_completed(spec):
+                return RestartResult(outcome="ignored")
             if before and before.is_restarting:
                 return RestartResult(outcome="ignored")  # a restart would reset the platform's backoff
             if before and await _is_healthy(target, before, provider, spec):
@@ -127,6 +131,9 @@ class RecoveryActivities:
         """Return the instance's spec, or None if it has no record on its provider."""
         recorded = await self._store.instances.list(provider_id=target.provider_id, names=[target.instance])
         return await self._store.instances.get_spec(target.instance) if recorded else None
+
+    async def _was_completed(self, spec: InstanceSpec) -> bool:
+        return any(map(spec.is_completed_by, await self._store.instances.list(names=[spec.name])))
 
     async def _was_replaced_by_force(self, target: RestartInput, spec: InstanceSpec) -> bool:
         """Check for a singleton or an instance with volumes whose successor exists. The two must not both run."""
@@ -198,7 +205,8 @@ class RecoveryActivities:
 
     async def _admit(self, instance: Instance) -> None:
         await self._store.instances.record(instance)
-        await self._gateways.get(instance.provider_id).admit_endpoint(instance)
+        if instance.state != "exited":
+            await self._gateways.get(instance.provider_id).admit_endpoint(instance)
 
     async def _add_event(self, target: RestartInput, kind: str, message: str) -> None:
         await self._store.events.add(

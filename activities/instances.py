@@ -15,6 +15,7 @@ from activities.forced_kill import record_forced_kill
 from activities.heartbeat import auto_heartbeat
 from activities.instance_locks import InstanceLocks
 from activities.startup.failure_logs import attach_failure_logs
+from activities.startup.port_discovery import discover_port
 from activities.startup.readiness import wait_for_instance
 from iarnet.errors import IarnetError, StaleEpoch
 from iarnet.firewall.controller import FirewallController
@@ -81,7 +82,10 @@ class InstanceActivities:
             await gateway.serve(op_input.app, provider.info.id, services)
             await _wait_for_released_ports(provider, before, services)
             for name in operation.admits:
-                if instance := await provider.inspect(name):
+                if (instance := await provider.inspect(name)) and (instance.state, instance.exit_code) != (
+                    "exited",
+                    0,
+                ):
                     await gateway.admit_endpoint(await _with_listening_ports(provider, instance))
 
     @activity.defn
@@ -207,13 +211,15 @@ class InstanceActivities:
 
         An instance that only has to be started is admitted later, by its `ready` operation.
         """
+        if op_input.operation.port_discovery:
+            await discover_port(provider, spec, op_input.operation.port_discovery)
         instance = await wait_for_instance(
             provider, spec, op_input.operation.until, recorded, self._firewall.prepare_start
         )
         fault_injection.crash_if_fault_armed("instance.ready")
         if instance != recorded:
             await self._store.instances.record(instance)
-        if op_input.operation.until == "healthy":
+        if op_input.operation.until == "healthy" and not spec.is_completed_by(instance):
             is_served = spec.component in spec.gateway_hosts
             admitted = await _with_listening_ports(provider, instance) if is_served else instance
             await self._withdraw_superseded(spec, op_input.operation.supersedes)

@@ -69,6 +69,7 @@ from iarnet.planning.plan_notes import (
     unenforced_storage_notes,
     unremovable_instance_notes,
 )
+from iarnet.planning.port_discovery import add_port_discovery
 from iarnet.planning.public_urls import https_urls_by_port
 from iarnet.planning.resource_demands import (
     add_granted_devices,
@@ -286,6 +287,9 @@ class PlanningActivities:
                 force_replace=network.stale_components,
             )
         )
+        if request.revision is None and not prepare.compensation:  # only then can the change be planned again
+            modes = await self._revisions.select_port_discovery(revision, snapshot.previous)
+            operations = add_port_discovery(operations, modes)
         rollout_notes = rollouts.draft(revision, operations, kept, self._clock())
         kept += staging.kept
         if isinstance(self._images, ImageAccess) and not prepare.compensation:

@@ -24,6 +24,7 @@ from iarnet.firewall.client_providers import list_client_providers
 from iarnet.gateway.base import Gateways
 from iarnet.models.access import ACTOR_MEMO_KEY, SYSTEM_ACTOR
 from iarnet.models.app import App, AppEvent
+from iarnet.models.instance import Instance
 from iarnet.models.plan import ChangeCause
 from iarnet.models.reconciliation import (
     DriftAction,
@@ -209,7 +210,7 @@ class ReconcileActivities:
         ports = await store.ledger.list_ports(provider_id)
         services = await store.traffic.list_services(provider_id=provider_id)
         endpoints = await store.traffic.list_endpoints(provider_id=provider_id)
-        ended = [row.name for row in rows if row.provider_id == provider_id and row.state == "exited"]
+        ended = [row for row in rows if row.provider_id == provider_id and row.state == "exited"]
         job_instances = {t.attempts[-1].instance for t in await store.tasks.list_tasks(ACTIVE_STATES) if t.job}
         apps = await self._apps()
         secrets = await self._apps_with_orphaned_secrets(apps)
@@ -219,7 +220,7 @@ class ReconcileActivities:
             apps=apps,
             abandoned=[name for name, app in apps.items() if await self._is_abandoned(app)],
             rows=rows,
-            jobs={name for name in ended if await self._is_job(name)},
+            jobs={row.name for row in ended if await self._is_expected_to_exit(row)},
             leases=[lease for lease in leases if not is_borrowed(lease.app)],
             ports={host_port: app for host_port, (app, _) in ports.items() if not is_borrowed(app)},
             services=services,
@@ -251,9 +252,9 @@ class ReconcileActivities:
     async def _is_abandoned(self, app: App) -> bool:
         return app.status in CHANGING_STATUSES and not await self._is_open(f"change.{app.name}")
 
-    async def _is_job(self, name: str) -> bool:
-        spec = await self._store.instances.get_spec(name)
-        return spec is not None and spec.kind == "job"
+    async def _is_expected_to_exit(self, instance: Instance) -> bool:
+        spec = await self._store.instances.get_spec(instance.name)
+        return spec is not None and (spec.kind == "job" or spec.is_completed_by(instance))
 
     async def _apps_with_orphaned_secrets(self, apps: dict[str, App]) -> list[str]:
         """Return the deleted applications whose generated secrets still exist."""

@@ -27,6 +27,7 @@ from iarnet.models.app import App, AppOverrides, Promotion, Revision
 from iarnet.models.component import BuildSpec, Component
 from iarnet.models.hashing import compute_hash
 from iarnet.models.image import BuildRequest
+from iarnet.models.plan import PortDiscovery
 from iarnet.models.source import SourceSnapshot
 from iarnet.models.variables import get_analysis_variables
 from iarnet.models.workflow_io import ChangeRequest
@@ -46,6 +47,7 @@ from iarnet.planning.job_runs import validate_schedules
 from iarnet.planning.override_merge import merge_overrides, with_pending_overrides
 from iarnet.planning.partial_deploy import build_partial_revision, validate_skipped_overrides
 from iarnet.planning.plan_notes import describe_proxied_services
+from iarnet.planning.port_discovery import check_declared_ports, list_portless_components, select_discovery_modes
 from iarnet.planning.privileges import list_privileges, require_approved_privileges
 from iarnet.planning.promotion import describe_promotion, keep_promoted_images, promote_images
 from iarnet.planning.source_rewrites import replace_rewrite_warnings
@@ -170,6 +172,14 @@ class RevisionResolver:
         warnings = (warning for warning in analysis.warnings if warning.code not in PLAN_NOTE_WARNINGS)
         return (*warnings, *describe_proxied_services(services))
 
+    async def select_port_discovery(self, revision: Revision, previous: Revision | None) -> dict[str, PortDiscovery]:
+        """Return the components that may turn out to be servers at their first start, with how to watch each."""
+        if not (candidates := list_portless_components(revision, previous)):
+            return {}
+        app = await self._store.apps.get(revision.app)
+        _, analysis = await self._load_analysis(app, revision.commit, revision.settings)
+        return select_discovery_modes(candidates, revision, analysis)
+
     async def _resolve_requested(self, prepare: PrepareChangeInput) -> TargetRevision:
         request = prepare.request
         app = await self._store.apps.get(request.app)
@@ -195,6 +205,9 @@ class RevisionResolver:
         overrides = await merge_with_inherited(self._store, app.settings, request)
         _check_observed_conflicts(app.name, overrides, request.observed)
         revision = await self._build_requested(app, prepare, overrides, running)
+        if request.observed:
+            _, analysis = await self._load_analysis(app, revision.commit, overrides)
+            check_declared_ports(app.name, analysis, request.observed)
         promotion_notes: tuple[str, ...] = ()
         if request.promotion and request.revision is None:
             revision, promotion_notes = await self._promote(revision, request.promotion)

@@ -101,7 +101,7 @@ async def load_app_statuses(
     statuses = []
     async for app, records, usage in iterate_app_usage(store, now, projects):
         # A job is not expected to keep running, and a stopped application has nothing to check.
-        checked = [record for record in records if record.kind != "job" and app.status != "stopped"]
+        checked = [record for record in records if record.should_run and app.status != "stopped"]
         checks = [_check_instance(record, providers, suspended, now) for record in checked]
         storage = _sum_storage(volumes.get(app.name, ()), providers)
         statuses.append(_build_status(app, usage, checks, events.get(app.name, ()), now).model_copy(update=storage))

@@ -297,9 +297,9 @@ def _state(
         return "failed"
     if not own:
         return "stopped" if app.revision or app.status == "stopped" else "idle"
-    if component.kind == "job" and all(i.state == "exited" and i.exit_code == 0 for i in own):
+    if all(instance.is_complete(component) for instance in own):
         return "completed"
-    running = sum(i.state == "running" for i in own)
+    running = sum(i.state == "running" or i.is_complete(component) for i in own)
     if running >= component.replicas:
         return "running"
     return "degraded" if running else "failed"

@@ -55,9 +55,13 @@ def build_app_families(apps: Sequence[AppView], records: Iterable[InstanceRecord
         ("app", "project", "status"),
         (((app.name, app.project, app.status), 1) for app in apps),
     )
-    # Jobs and stopped applications are not meant to have running instances.
+    # Jobs, completed components and stopped applications are not meant to have running instances.
     serving = [
-        (a.name, c) for a in apps if a.revision and a.status != "stopped" for c in a.components if c.kind != "job"
+        (a.name, c)
+        for a in apps
+        if a.revision and a.status != "stopped"
+        for c in a.components
+        if c.kind != "job" and c.state != "completed"
     ]
     yield _gauge(
         "component_desired_replicas",

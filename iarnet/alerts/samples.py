@@ -56,7 +56,7 @@ class Observer:
         endpoints = await store.traffic.list_endpoints()
         apps, busy = await self._read_apps()
         busy |= was_busy | {name for name, app in apps.items() if before.get(name) != app}
-        records = [each for each in records if each.instance.app in apps and each.kind != "job"]
+        records = [each for each in records if each.instance.app in apps and each.should_run]
         suspended = {(each.instance, each.provider_id) for each in endpoints if each.state == "suspended"}
         providers = await store.providers.list_states()
         samples = [

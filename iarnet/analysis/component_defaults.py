@@ -8,6 +8,7 @@ from iarnet.analysis.ecosystems.default_resources import count_server_processes
 from iarnet.analysis.ecosystems.migration_commands import runs_migrations
 from iarnet.analysis.readme_instructions import find_readme_port
 from iarnet.models.component import HealthCheck, Port
+from iarnet.models.container import ContainerOptions
 from iarnet.models.resources import MIB, Resources
 
 ASSUMED_PORT = 8080
@@ -22,6 +23,10 @@ def apply_component_defaults(_files: RepoFiles, app: AppDraft) -> None:
         _set_health_check(draft)
         _set_resources(draft)
     _publish_ports(app)
+    for draft in app.drafts:
+        if restart := draft.facts.get("restart") or _infer_restart_policy(draft, app):
+            options = draft.facts.get("container", ContainerOptions())
+            draft.facts["container"] = options.model_copy(update={"restart": restart})
 
 
 def assign_default_ports(files: RepoFiles, app: AppDraft) -> None:
@@ -136,8 +141,19 @@ def _default_health_check(draft: ComponentDraft, ports: tuple[Port, ...]) -> Hea
     # Gunicorn opens the port before it loads the application, which can still fail.
     wants_http = draft.kind in ("web", "static") or any("gunicorn" in text for text in _start_commands(draft))
     if wants_http and ports[0].protocol == "http":
-        return HealthCheck(type="http", path="/")
+        return HealthCheck(type="http", startup_only=True)
     return HealthCheck(type="tcp")
+
+
+def _infer_restart_policy(draft: ComponentDraft, app: AppDraft) -> str | None:
+    """Return `on-failure` for a Compose service that may be a one-off task.
+
+    A service that runs its own command in a server's image inherits a port, which counts only if something uses it.
+    """
+    ports: tuple[Port, ...] = draft.facts.get("ports", ())
+    is_used = any(p.publish != "no" for p in ports) or any(e.to == draft.name and e.env for e in app.edges)
+    is_server = ports and (is_used or draft.service or not {"command", "entrypoint"} & draft.facts.keys())
+    return "on-failure" if draft.facts.get("may_complete") and draft.kind != "job" and not is_server else None
 
 
 def _set_resources(draft: ComponentDraft) -> None:

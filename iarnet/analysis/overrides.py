@@ -50,7 +50,10 @@ from iarnet.models.scheduler import FAILURE_DOMAINS, parse_price
 from iarnet.models.variables import ALL_COMPONENTS, ANALYSIS_SETTINGS, format_variable_key, parse_variable_key
 from iarnet.planning.source_rewrites import apply_rewrite_setting, replace_rewrite_warnings
 
-HEALTH_FIELDS = ("type", "path", "service", "port", "command", "interval", "timeout", "start_period", "retries")
+HEALTH_FIELDS = (
+    *("type", "path", "service", "port", "command"),
+    *("interval", "timeout", "start_period", "retries", "startup_only"),
+)
 LIMIT_FIELDS = tuple(CircuitBreakerLimits.model_fields)
 EJECTION_FIELDS = ("after", "for", "percent")
 _INVALID_VALUE_HINT = "Set a different value, or an empty value to remove the override."
@@ -78,14 +81,19 @@ def apply_overrides(analysis: Analysis, overrides: AppOverrides, app: str = "") 
     removed = list_removed_components(overrides.values)
     components = {c.name: _with_app_variables(c, analysis, overrides) for c in analysis.components}
     evidence = list(analysis.evidence)
-    observed = {k: v for k, v in overrides.observed.items() if k not in overrides.values}
-    observed = {k: v for k, v in observed.items() if k.partition(".")[0] in components}
-    for key, value in _select_component_keys(observed | overrides.values, removed).items():
+    observed = _select_observed_ports(analysis, overrides)
+    values = _select_component_keys(observed | overrides.values, removed)
+    # Choosing a health check resets `startup_only`, so an explicit value comes last.
+    for key, value in sorted(values.items(), key=lambda item: item[0].endswith(".startup_only")):
         if is_graph_key(key):
             continue
         name, field = _parse_key(key, components)
         before = components[name].port
-        components[name] = _apply_override(components[name], field, value, key)
+        if key in observed and not before:
+            components[name] = _convert_to_server(components[name], value, publish=not analysis.has_published_port)
+        else:
+            setting = value.removesuffix("/tcp") if key in observed else value
+            components[name] = _apply_override(components[name], field, setting, key)
         if field == "port" and before:
             _update_port_references(components, name, before.port)
         detector = "startup" if key in observed else "user"
@@ -122,7 +130,8 @@ def validate_override_values(values: Mapping[str, str]) -> None:
     names = {key.partition(".")[0] for key, value in _select_component_keys(values).items() if value}
     names |= {key.rpartition(".")[2] for key in values if key.partition(".")[2].startswith("needs.")}
     names |= {"any" for key in values if key.startswith(APP_ROLLOUT_PREFIX)}
-    placeholders = tuple(Component(name=name, kind="web", image="any", ports=(Port(port=80),)) for name in names)
+    server: dict[str, Any] = {"kind": "web", "ports": (Port(port=80),), "health": HealthCheck(type="http")}
+    placeholders = tuple(Component(name=name, image="any", **server) for name in names)
     overrides = AppOverrides(values={key: value for key, value in values.items() if value})
     apply_overrides(Analysis(tree="", components=placeholders), overrides)
 
@@ -150,6 +159,29 @@ def _with_app_variables(component: Component, analysis: Analysis, overrides: App
             )
             component = _with_env(component, variable)
     return component
+
+
+def _select_observed_ports(analysis: Analysis, overrides: AppOverrides) -> dict[str, str]:
+    """Return the ports observed at startup, except where the repository or the user has decided otherwise."""
+    keys = (
+        f"{c.name}.port"
+        for c in analysis.components
+        if not analysis.find_port_declaration(c.name)
+        and (c.ports or overrides.values.get(f"{c.name}.kind") not in ("worker", "job"))
+    )
+    return {key: overrides.observed[key] for key in keys if key in overrides.observed and key not in overrides.values}
+
+
+def _convert_to_server(component: Component, observed: str, *, publish: bool) -> Component:
+    """Give a component without ports the one that it opened at startup: `NUMBER` for HTTP, or `NUMBER/tcp`."""
+    number, _, is_tcp = observed.partition("/")
+    port = Port(port=int(number), protocol="tcp" if is_tcp else "http", publish="auto" if publish else "no")
+    health = component.health
+    if health is None or health.type == "none":
+        health = HealthCheck(type="tcp" if is_tcp else "http", port=port.port, startup_only=not is_tcp)
+    container = component.container.model_copy(update={"restart": "always"})
+    kind = "web" if publish and not is_tcp else "api"
+    return _update(component, kind=kind, ports=(port,), health=health, container=container)
 
 
 def _select_component_keys(overrides: Mapping[str, str], removed: Collection[str] = ()) -> dict[str, str]:
@@ -296,6 +328,10 @@ def _override_bandwidth(component: Component, value: str) -> dict[str, Any]:
     return {"container": component.container.model_copy(update={"bandwidth_bps": limit})}
 
 
+def _override_restart(component: Component, value: str) -> dict[str, Any]:
+    return {"container": ContainerOptions.model_validate(component.container.model_dump() | {"restart": value})}
+
+
 def _duration_setter(field: str) -> Callable[[Component, str], dict[str, Any]]:
     def override(component: Component, value: str) -> dict[str, Any]:
         options = component.container.model_dump() | {f"{field}_s": parse_duration_s(value, field)}
@@ -305,8 +341,13 @@ def _duration_setter(field: str) -> Callable[[Component, str], dict[str, Any]]:
 
 
 def _override_health(component: Component, field: str, value: str) -> HealthCheck:
-    """Change one health check field. `path`, `service` and `command` also set the type: HTTP, gRPC or command."""
+    """Change one health check field. `path`, `service` and `command` also set the type: HTTP, gRPC or command.
+
+    A check whose type is set this way is no longer inferred, so it keeps running after startup.
+    """
     facts = (component.health or HealthCheck(port=component.port.port if component.port else None)).model_dump()
+    if field in ("type", "path", "service", "command"):
+        facts["startup_only"] = False
     if field == "path":
         facts |= {"type": "http", "path": "/" + value.lstrip("/")}
     elif field == "service":
@@ -400,6 +441,7 @@ _FIELD_SETTERS: dict[str, Callable[[Component, str], dict[str, Any]]] = {
     "storage": _resource_setter("storage_bytes", parse_memory_bytes),
     "gpu": _resource_setter("gpu_millis", parse_cpu_millis),
     "bandwidth": _override_bandwidth,
+    "restart": _override_restart,
     "drain_timeout": _duration_setter("drain_timeout"),
     "stop_grace_period": _duration_setter("stop_grace_period"),
     "user": lambda _, value: {"user": value or None},

@@ -60,6 +60,7 @@ def _export_component(component: Component, analysis: Analysis, overrides: AppOv
         "pull_policy": None if component.pull_policy == "missing" else component.pull_policy,
         "singleton": component.singleton or None,
         "rewrite_source": None if component.rewrite_source else False,
+        "restart": None if container.restart == "always" else container.restart,
         "placement": placement
         and _drop_empty(
             {
@@ -170,13 +171,13 @@ def _export_health(health: HealthCheck) -> str | dict[str, Any]:
             "command": list(health.command),
             "port": health.port,
             **{field.removesuffix("_s"): f"{seconds:g}s" for field, seconds in timing.items()},
-            **health.model_dump(include={"retries"}, exclude_defaults=True),
+            **health.model_dump(include={"retries", "startup_only"}, exclude_defaults=True),
         }
     )
 
 
 def _list_omissions(component: Component) -> Iterator[str]:
-    expressible = {*_SHUTDOWN_FIELDS, "code_volumes", "bandwidth_bps"}
+    expressible = {*_SHUTDOWN_FIELDS, "code_volumes", "bandwidth_bps", "restart"}
     options = component.container.model_dump(exclude=expressible, exclude_defaults=True)
     ports = component.ports
     omitted = {

@@ -61,7 +61,11 @@ def list_users(instances: Sequence[DataInstance], volumes: Collection[tuple[str,
     """Return the instances that mount any of the volumes, given by provider and key. Jobs have already ended."""
     return tuple(
         RestartInput(app=i.app, component=i.component, instance=i.name, provider_id=i.provider_id, reason="paused")
-        for i in (each.instance for each in instances if each.spec.kind != "job")
+        for i in (
+            each.instance
+            for each in instances
+            if each.spec.kind != "job" and not each.instance.is_complete(each.spec)
+        )
         if any((i.provider_id, key) in volumes for key in i.volumes)
     )
 

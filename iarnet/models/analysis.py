@@ -8,6 +8,8 @@ from iarnet.models.base import Value
 from iarnet.models.component import Component
 from iarnet.models.edge import Edge
 
+_PORT_DECLARING_DETECTORS = ("iarnet.yaml", "compose", "dockerfile", "kubernetes", "platforms", "kamal")
+
 
 class Evidence(Value):
     """The source of an analysis fact. `fact` is `component`, `component.field` or `from->to`."""
@@ -103,3 +105,15 @@ class Analysis(Value):
     analyzer_digest: str = ""
     variables_digest: str = ""
     compose_variables: ComposeVariables = ComposeVariables()
+
+    @property
+    def has_published_port(self) -> bool:
+        """Whether the application has an address outside its own network."""
+        return any(port.publish != "no" for component in self.components for port in component.ports)
+
+    def find_port_declaration(self, name: str) -> Evidence | None:
+        """Return where the repository declares a component's port, or None if it is inferred or there is none."""
+        if not any(component.name == name and component.ports for component in self.components):
+            return None
+        sources = (each for each in self.evidence if each.fact == f"{name}.ports" and each.confidence == 1)
+        return next((each for each in sources if each.detector in _PORT_DECLARING_DETECTORS), None)

@@ -1,8 +1,8 @@
 """Components: the units of deployment that analysis detects and a revision records."""
 
-from typing import Annotated, Literal
+from typing import Annotated, Literal, Self
 
-from pydantic import Field, StringConstraints
+from pydantic import Field, StringConstraints, model_validator
 
 from iarnet.models.base import STRICT_NUMBER, AppName, ComponentName, Value
 from iarnet.models.container import ContainerFile, ContainerOptions, ContainerPath, HostName
@@ -70,7 +70,8 @@ HEALTH_CHECK_HOST = "localhost"
 class HealthCheck(Value):
     """Readiness and liveness check of an instance. `retries` consecutive failures make it unhealthy.
 
-    The type `grpc` uses the grpc.health.v1 protocol, for one `service` or for the whole server.
+    The type `grpc` uses the grpc.health.v1 protocol, for one `service` or for the whole server. A check that is
+    `startup_only` runs until the instance is ready, and a TCP check of the same port replaces it afterward.
     """
 
     type: Literal["http", "grpc", "tcp", "command", "none"] = "tcp"
@@ -82,6 +83,18 @@ class HealthCheck(Value):
     timeout_s: float = Field(default=5.0, gt=0)
     start_period_s: float = Field(default=120.0, gt=0)
     retries: int = Field(default=3, ge=1)
+    startup_only: bool = Field(default=False, exclude_if=lambda is_set: not is_set)
+
+    @model_validator(mode="after")
+    def _require_port_check(self) -> Self:
+        if self.startup_only and self.type != "http":
+            raise ValueError("startup_only applies only to a health check of type http")
+        return self
+
+    @property
+    def periodic(self) -> "HealthCheck":
+        """The check that runs at intervals once the instance is ready."""
+        return self.model_copy(update={"type": "tcp", "startup_only": False}) if self.startup_only else self
 
     @property
     def min_failure_status(self) -> int:

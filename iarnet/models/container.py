@@ -99,7 +99,8 @@ class ContainerOptions(Value):
     `bandwidth_bps` limits the bits per second that each instance sends, and separately those that it receives.
 
     Before an instance stops, its in-flight requests get `drain_timeout_s` to finish; None selects the default. It
-    then gets the stop signal, and SIGKILL after `stop_grace_period_s`.
+    then gets the stop signal, and SIGKILL after `stop_grace_period_s`. With `restart="on-failure"`, an instance that
+    exits with code 0 by itself is complete and is not started again.
     """
 
     network: Literal["app", "none"] = "app"
@@ -115,6 +116,7 @@ class ContainerOptions(Value):
     stop_signal: str | None = Field(default=None, pattern=r"^[A-Za-z0-9+-]{1,20}$")
     stop_grace_period_s: float = Field(default=DEFAULT_STOP_GRACE_PERIOD_S, ge=0, le=MAX_STOP_GRACE_PERIOD_S)
     drain_timeout_s: float | None = Field(default=None, ge=0, le=MAX_DRAIN_TIMEOUT_S)
+    restart: Literal["always", "on-failure"] = "always"
     read_only: bool = False
     tmpfs: dict[ContainerPath, str] = {}
     code_volumes: tuple[str, ...] = ()

@@ -5,7 +5,7 @@ from typing import Literal, NamedTuple
 from pydantic import Field
 
 from iarnet.models.base import AppName, ComponentName, Timestamp, Value
-from iarnet.models.component import ComponentKind, EnvVar, HealthCheck, ImageVolumes, SharedMount, Volume
+from iarnet.models.component import Component, ComponentKind, EnvVar, HealthCheck, ImageVolumes, SharedMount, Volume
 from iarnet.models.container import ContainerFile, ContainerOptions, HostName
 from iarnet.models.devices import MAX_PROBLEM_LENGTH, DeviceGrants, DeviceNeeds
 from iarnet.models.hashing import compute_hash
@@ -112,9 +112,9 @@ class InstanceSpec(Value):
         return key in named or parse_image_volume_key(key) == replica
 
     def is_completed_by(self, instance: "Instance") -> bool:
-        """Return whether the instance must not run again: a job has succeeded, or a task has exited in any way."""
-        is_final = instance.exit_code == 0 or is_task_app(self.app) or is_job_instance(self.name)
-        return self.kind == "job" and instance.state == "exited" and is_final
+        """Return whether the instance must not run again: it has done its work, or a task has exited in any way."""
+        is_task = self.kind == "job" and (is_task_app(self.app) or is_job_instance(self.name))
+        return (is_task and instance.state == "exited") or instance.is_complete(self)
 
     @property
     def network_project(self) -> str:
@@ -176,6 +176,11 @@ class Instance(Value):
         """The keys of the volumes that only the image declares."""
         return tuple(key for key in self.volumes if parse_image_volume_key(key))
 
+    def is_complete(self, workload: Component | InstanceSpec) -> bool:
+        """Return whether it has exited with code 0 as a job or as a one-off service (`restart: on-failure`)."""
+        is_one_off = workload.container.restart == "on-failure" and not self.is_restarting
+        return self.state == "exited" and self.exit_code == 0 and (workload.kind == "job" or is_one_off)
+
     @property
     def exit_description(self) -> str:
         """A phrase that describes how the instance exited."""
@@ -203,6 +208,12 @@ class InstanceRecord(NamedTuple):
     kind: ComponentKind
     resources: Resources
     restarts: int
+    is_complete: bool = False
+
+    @property
+    def should_run(self) -> bool:
+        """Whether the instance is expected to keep running, unlike a job or a completed one-off service."""
+        return self.kind != "job" and not self.is_complete
 
 
 class ProbeResult(Value):

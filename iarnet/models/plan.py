@@ -2,6 +2,8 @@
 
 from typing import Literal
 
+from pydantic import Field
+
 from iarnet.models.analysis import AnalysisWarning
 from iarnet.models.base import AppName, Value
 from iarnet.models.edge import DependencyCondition
@@ -33,6 +35,10 @@ ChangeCause = Literal[
 OperationKind = Literal["build", "pull", "serve", "deploy", "ready", "commit", "remove", "release"]
 
 
+PortDiscovery = Literal["brief", "full"]
+"""How closely a component without ports is watched at its first start. `full` is for an application without a URL."""
+
+
 class Operation(Value):
     """One step of a plan. It runs once all operations in `after` have succeeded.
 
@@ -42,7 +48,8 @@ class Operation(Value):
       `network_size` instances.
     - `deploy` creates or adopts an instance and waits for the condition `until`.
     - `ready` waits for an instance that is already deployed. Either withdraws the component's endpoints on the
-      unreachable providers in `supersedes` when it admits the instance.
+      unreachable providers in `supersedes` when it admits the instance. With `port_discovery`, either first watches
+      whether the instance opens a port.
     - `commit` is a barrier: everything new is deployed before it, and what it replaces is removed after it.
     - `remove` removes an instance. With `hold`, its requests wait for the replacement.
     - `release` removes the app's network from a provider, along with the volumes in `volumes`.
@@ -65,6 +72,7 @@ class Operation(Value):
     network_size: int = 0
     hold: bool = False
     volumes: tuple[str, ...] = ()
+    port_discovery: PortDiscovery | None = Field(default=None, exclude_if=lambda mode: mode is None)
     after: tuple[str, ...] = ()
     reason: str = ""
 

@@ -278,11 +278,15 @@ class ProviderState(Value):
 
 
 class ProviderEvent(Value):
-    """A state change of a managed instance, reported asynchronously by its provider."""
+    """A state change of a managed instance, reported asynchronously by its provider.
+
+    `was_signaled` means that the instance died after the provider sent it a signal, as `docker stop` does.
+    """
 
     provider_id: str
     kind: ProviderEventKind
     instance: Instance
+    was_signaled: bool = False
 
 
 class UsageSample(Value):

@@ -141,7 +141,7 @@ class LivenessProber:
             elif spec.health is None or spec.health.type == "none":
                 target.due = inf
             else:
-                target.check = spec.health
+                target.check = spec.health.periodic
         return target.check
 
     async def _publish(self, instance: Instance, publish: PublishEvent) -> None:

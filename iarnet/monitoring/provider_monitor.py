@@ -226,14 +226,22 @@ class ProviderMonitor:
         return any(row.app == instance.app for row in rows)
 
     async def _dispatch(self, event: ProviderEvent) -> None:
-        """Redirect traffic first, then notify the watches. Neither waits for the store."""
+        """Redirect traffic first, then notify the watches. Only an exit with code 0 waits for the store."""
         if event.kind != "started" and self._is_left_to_platform(event.instance):
             self._restarts.add_failure(event.instance)
         elif event.kind != "started":
             await self._suspend_traffic(event)
-            await self._publish(event)
+            if not await self._is_completion(event):
+                await self._publish(event)
         if event.kind in ("died", "oom", "removed", "started"):
             self._unrecorded.put_nowait(event)
+
+    async def _is_completion(self, event: ProviderEvent) -> bool:
+        """Check whether a one-off service has finished. A worker that is told to stop may exit with 0 as well."""
+        if event.kind != "died" or event.was_signaled or event.instance.exit_code != 0:
+            return False
+        spec = await self._store.instances.get_spec(event.instance.name)
+        return spec is not None and spec.is_completed_by(event.instance)
 
     def _is_left_to_platform(self, instance: Instance) -> bool:
         return self._is_self_healing and instance.is_restarting

@@ -19,15 +19,18 @@ def assess_availability(
 ) -> ObservedState | None:
     """Return an application's state, or None if it is unknown, as when a provider is not observed.
 
-    It is up if each component of its current revision, except for jobs and those scaled to zero, has a running
-    instance. If the component has endpoints, that instance must be an active one.
+    It is up if each component of its current revision, except for jobs, completed ones and those scaled to zero, has
+    a running instance. If the component has endpoints, that instance must be an active one.
     """
     if revision is None or app.status in _STOPPED_STATUSES:
         return "stopped"
     required = {
         each.name
         for each in revision.components
-        if each.kind != "job" and each.replicas and revision.get_tree(each.name)
+        if each.kind != "job"
+        and each.replicas
+        and revision.get_tree(each.name)
+        and not any(i.component == each.name and i.is_complete(each) for i in instances)
     }
     if not required:
         return "stopped"

@@ -103,5 +103,5 @@ def has_successor(instance: Instance, instances: Sequence[Instance]) -> bool:
 
 
 def is_finished_job(component: Component, instance: Instance) -> bool:
-    """Return whether the instance is a job that has exited. Nothing restarts it."""
-    return component.kind == "job" and instance.state == "exited"
+    """Return whether the instance is an exited job or a completed one-off service. Nothing restarts it."""
+    return (component.kind == "job" and instance.state == "exited") or instance.is_complete(component)

@@ -255,12 +255,12 @@ def _to_served_port(component: Component, port: Port, host_ports: Mapping[str, i
 
 
 def _health_check_for(component: Component, port: Port) -> HealthCheck | None:
-    """Return the component's health check if it probes this port."""
+    """Return the component's periodic health check if it probes this port."""
     check = clamp_health_check(component.health)
     if check is None or check.type not in ("http", "grpc", "tcp"):
         return None
     probed_port = check.port or next((p.port for p in component.ports if p.transport == "tcp"), None)
-    return check if (probed_port, "tcp") == (port.port, port.transport) else None
+    return check.periodic if (probed_port, "tcp") == (port.port, port.transport) else None
 
 
 def _port_and_transport(port: ServedPort) -> tuple[int, str]:

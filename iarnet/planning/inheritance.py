@@ -12,16 +12,8 @@ from iarnet.models.variables import ALL_COMPONENTS, is_variable_secret, variable
 _INHERITED_FIELDS = frozenset(
     {
         *("env", "file", "add", "needs", "kind", "command", "entrypoint", "port", "publish", "health"),
-        *(
-            "cpu",
-            "memory",
-            "singleton",
-            "rewrite_source",
-            "user",
-            "working_dir",
-            "drain_timeout",
-            "stop_grace_period",
-        ),
+        *("cpu", "memory", "singleton", "user", "working_dir", "drain_timeout", "stop_grace_period", "restart"),
+        "rewrite_source",
     }
 )
 _URL_WITH_PASSWORD = re.compile(r"://[^/@:\s]*:[^/@\s]+@")

@@ -1,6 +1,7 @@
 """Readiness polling, the default implementation of `Provider.wait_ready`."""
 
 import asyncio
+import shlex
 import time
 
 from iarnet.errors import InstanceExited, NotFound, NotReady
@@ -10,10 +11,11 @@ from iarnet.models.instance import Instance, InstanceSpec, ProbeResult
 from iarnet.models.resources import MIB
 from iarnet.models.variables import is_placeholder_value
 from iarnet.providers.base import Provider
-from iarnet.providers.port_mismatch import PortMismatchDetector
+from iarnet.providers.port_mismatch import PortMismatchDetector, SpecResolver
 
 _INITIAL_POLL_INTERVAL_S = 0.02
 _MAX_POLL_INTERVAL_S = 0.5
+_MAX_COMMAND_CHARS = 300
 JOB_TIMEOUT_S = 1500.0
 # An instance without a health check is ready after running this long. A misconfigured one usually exits sooner.
 _MIN_UPTIME_S = 1.0
@@ -23,22 +25,31 @@ SERVER_ERROR_TIMEOUT_S = 60.0
 
 
 async def poll_until_ready(
-    provider: Provider, spec: InstanceSpec, condition: DependencyCondition, started: Instance | None = None
+    provider: Provider,
+    spec: InstanceSpec,
+    condition: DependencyCondition,
+    started: Instance | None = None,
+    resolve_spec: SpecResolver | None = None,
 ) -> Instance:
     """Poll until the instance meets `condition`, and return it. `started` is its last known state.
 
     The polling interval grows, so that a fast start is noticed immediately and a slow one is cheap. An instance
-    without a health check is healthy after running for one second.
+    without a health check is healthy after running for one second. A one-off service that has completed meets every
+    condition.
 
     Raises:
         InstanceExited: The instance exited or disappeared.
-        NotReady: It did not meet the condition in time.
+        NotReady: It did not meet the condition in time, or listens only on the loopback interface.
         WrongPort: It listens on a different port than declared.
     """
+
+    async def describe() -> InstanceSpec:
+        return await resolve_spec() if resolve_spec else spec
+
     check = spec.health or HealthCheck(type="none")
     deadline = time.monotonic() + (JOB_TIMEOUT_S if condition == "completed" else check.start_period_s)
     interval_s = _INITIAL_POLL_INTERVAL_S
-    health = _StartupProbe(provider, spec, check)
+    health = _StartupProbe(provider, spec, check, describe)
     instance = started
     while True:
         # Skip the inspection if the last probe saw the instance running.
@@ -46,8 +57,9 @@ async def poll_until_ready(
             instance = await provider.inspect(spec.name)
         if instance is None:
             raise build_disappeared_error(spec)
-        if instance.state == "exited" and (condition != "completed" or instance.exit_code != 0):
-            raise build_exit_error(spec, instance, condition)
+        may_exit = condition == "completed" or spec.container.restart == "on-failure"
+        if instance.state == "exited" and not (may_exit and instance.exit_code == 0):
+            raise build_exit_error(await describe(), instance, condition)
         if instance.state == "exited" or (condition == "started" and instance.state == "running"):
             return instance
         if condition == "healthy" and instance.state == "running" and await health.is_ready():
@@ -61,11 +73,13 @@ async def poll_until_ready(
 class _StartupProbe:
     """Health check state of a starting instance."""
 
-    def __init__(self, provider: Provider, spec: InstanceSpec, check: HealthCheck) -> None:
+    def __init__(
+        self, provider: Provider, spec: InstanceSpec, check: HealthCheck, resolve_spec: SpecResolver
+    ) -> None:
         self._provider = provider
         self._spec = spec
         self._check = check
-        self._port_detector = PortMismatchDetector(provider, spec, check)
+        self._port_detector = PortMismatchDetector(provider, spec, check, resolve_spec)
         self._running_since = self._erroring_since = 0.0
         self.last = ProbeResult(ready=False, detail="not probed yet")
 
@@ -74,8 +88,10 @@ class _StartupProbe:
         now = time.monotonic()
         self._running_since = self._running_since or now
         self.last = await _probe(self._provider, self._spec.name, self._check)
-        if self.last.ready:
-            return self._check.type != "none" or time.monotonic() - self._running_since > _MIN_UPTIME_S
+        if self.last.ready and self._check.type == "none" and time.monotonic() - self._running_since <= _MIN_UPTIME_S:
+            return False
+        if self.last.ready and await self._port_detector.is_reachable():
+            return True
         self._erroring_since = (self._erroring_since or now) if self.last.server_error else 0.0
         if self.last.server_error and now - self._erroring_since > SERVER_ERROR_TIMEOUT_S:
             raise build_server_error(self._spec, self.last.detail)
@@ -110,6 +126,18 @@ def _retry_hint(spec: InstanceSpec) -> str:
     return f"{hint} {placeholder} still has a placeholder value; set it with {command}."
 
 
+def _foreground_hint(spec: InstanceSpec) -> str:
+    """Return the hint for a command that succeeded and ended, although it was expected to keep running."""
+    argv = shlex.join((*(spec.entrypoint or ()), *(spec.command or ())))
+    command = f"The command `{argv[:_MAX_COMMAND_CHARS]}`" if argv else "The image's command"
+    override = f"iarnet retry {spec.app} --set {spec.component}"
+    return (
+        f"{command} must stay in the foreground: a container stops when its command exits, even if that has started "
+        f"a daemon in the background. Turn off the server's daemon mode with `{override}.command=…`. If it is meant "
+        f"to run once: `{override}.kind=job`."
+    )
+
+
 def build_disappeared_error(spec: InstanceSpec) -> InstanceExited:
     """Return the error for an instance that was removed while it was awaited."""
     return InstanceExited(
@@ -124,6 +152,8 @@ def build_exit_error(
     mib = max(512, 2 * spec.resources.memory_bytes // MIB)
     memory_hint = f"Raise the memory limit: `iarnet retry {spec.app} --set {spec.component}.memory={mib}Mi`."
     hint = memory_hint if instance.was_killed else _retry_hint(spec)
+    if instance.exit_code == 0 and not instance.was_killed and spec.kind != "job":
+        hint = _foreground_hint(spec)
     when = "before completing" if condition == "completed" else "during startup"
     return InstanceExited(
         f"{spec.component} {instance.exit_description} {when}{f' ({reason})' if reason else ''}.",

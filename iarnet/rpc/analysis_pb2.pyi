@@ -110,7 +110,7 @@ class Component(_message.Message):
         required: bool
         def __init__(self, name: _Optional[str] = ..., value: _Optional[str] = ..., secret: _Optional[str] = ..., required: _Optional[bool] = ...) -> None: ...
     class Health(_message.Message):
-        __slots__ = ("type", "path", "service", "port", "command", "interval_s", "timeout_s", "start_period_s", "retries")
+        __slots__ = ("type", "path", "service", "port", "command", "interval_s", "timeout_s", "start_period_s", "retries", "startup_only")
         TYPE_FIELD_NUMBER: _ClassVar[int]
         PATH_FIELD_NUMBER: _ClassVar[int]
         SERVICE_FIELD_NUMBER: _ClassVar[int]
@@ -120,6 +120,7 @@ class Component(_message.Message):
         TIMEOUT_S_FIELD_NUMBER: _ClassVar[int]
         START_PERIOD_S_FIELD_NUMBER: _ClassVar[int]
         RETRIES_FIELD_NUMBER: _ClassVar[int]
+        STARTUP_ONLY_FIELD_NUMBER: _ClassVar[int]
         type: str
         path: str
         service: str
@@ -129,7 +130,8 @@ class Component(_message.Message):
         timeout_s: float
         start_period_s: float
         retries: int
-        def __init__(self, type: _Optional[str] = ..., path: _Optional[str] = ..., service: _Optional[str] = ..., port: _Optional[int] = ..., command: _Optional[_Iterable[str]] = ..., interval_s: _Optional[float] = ..., timeout_s: _Optional[float] = ..., start_period_s: _Optional[float] = ..., retries: _Optional[int] = ...) -> None: ...
+        startup_only: bool
+        def __init__(self, type: _Optional[str] = ..., path: _Optional[str] = ..., service: _Optional[str] = ..., port: _Optional[int] = ..., command: _Optional[_Iterable[str]] = ..., interval_s: _Optional[float] = ..., timeout_s: _Optional[float] = ..., start_period_s: _Optional[float] = ..., retries: _Optional[int] = ..., startup_only: _Optional[bool] = ...) -> None: ...
     class Limits(_message.Message):
         __slots__ = ("connections", "pending", "requests", "retries")
         CONNECTIONS_FIELD_NUMBER: _ClassVar[int]

@@ -87,7 +87,11 @@ class SqlInstanceRepository:
         def work(connection: Connection) -> list[InstanceRecord]:
             return [
                 InstanceRecord(
-                    row.instance or _pending_instance(row), row.spec.kind, row.spec.resources, row.restarts
+                    row.instance or _pending_instance(row),
+                    row.spec.kind,
+                    row.spec.resources,
+                    row.restarts,
+                    is_complete=row.instance is not None and row.spec.is_completed_by(row.instance),
                 )
                 for row in select_rows(connection, _ALL, app=app)
             ]

@@ -6,12 +6,12 @@ from pathlib import Path
 import httpx
 import pytest
 
-from tests.contract.docker_engine import exclusive_app_name
-from tests.e2e.busybox import SERVE, application, server
+from tests.contract.docker_engine import IMAGE, exclusive_app_name
+from tests.e2e.busybox import SERVE
 from tests.e2e.engine import list_engine_objects
 from tests.e2e.error_assertions import expect_deploy_failure
 from tests.e2e.harness import NodeProcess
-from tests.e2e.repository import example
+from tests.e2e.repository import example, repository
 
 pytestmark = [pytest.mark.e2e, pytest.mark.docker]
 
@@ -50,9 +50,12 @@ def test_deploys_updates_stops_and_deletes_from_git_url(
 
 @pytest.mark.slow
 def test_corrects_wrongly_detected_port(running: NodeProcess, repositories: Path) -> None:
-    """The observed port is stored until the user overrides it."""
+    """The observed port replaces an assumed one, and is stored until the user overrides it."""
     app = f"elsewhere-{running.name}"
-    source = application(repositories / app, server(command=SERVE.replace("8080", "3000")))
+    manifest = (
+        f"components:\n  web:\n    kind: web\n    image: {IMAGE}\n    command: {SERVE.replace('8080', '3000')}\n"
+    )
+    source = repository(repositories / app, **{"iarnet.yaml": manifest})
     running.ok("import", source.url, "--name", app)
     progress = running.wait_for_run(running.api("POST", f"/api/v1/apps/{app}/deploy"))
     assert progress["status"] == "succeeded", progress

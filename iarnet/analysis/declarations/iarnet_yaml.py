@@ -312,6 +312,8 @@ def _health(node: YamlNode) -> HealthCheck:
             facts[target] = _duration(spec[key])
     if "retries" in spec:
         facts["retries"] = max(1, spec["retries"].integer("retries"))
+    if "startup_only" in spec:
+        facts["startup_only"] = _boolean(spec["startup_only"], "startup_only")
     return _validate(HealthCheck, facts, node)
 
 
@@ -459,6 +461,7 @@ _FIELDS: dict[str, tuple[str, Callable[[YamlNode], Any]]] = {
     "replicas": ("replicas", _replicas),
     "singleton": ("singleton", lambda node: _boolean(node, "singleton")),
     "rewrite_source": ("rewrite_source", lambda node: _boolean(node, "rewrite_source")),
+    "restart": ("restart", lambda node: _validate(ContainerOptions, {"restart": node.text("restart")}, node).restart),
     "schedules": ("schedules", _schedules),
     "placement": ("placement", _placement),
     "user": ("user", lambda node: node.text("user")),
@@ -468,7 +471,10 @@ _FIELDS: dict[str, tuple[str, Callable[[YamlNode], Any]]] = {
 _SHUTDOWN_KEYS = ("drain_timeout", "stop_grace_period")
 COMPONENT_KEYS = (*_FIELDS, *_SHUTDOWN_KEYS, "build", "dockerfile", "publish", "needs", "rollout")
 BUILD_KEYS = ("context", "dockerfile", "target", "args")
-HEALTH_KEYS = ("type", "path", "service", "port", "command", "interval", "timeout", "start_period", "retries")
+HEALTH_KEYS = (
+    *("type", "path", "service", "port", "command"),
+    *("interval", "timeout", "start_period", "retries", "startup_only"),
+)
 HEALTH_TYPES = ("http", "grpc", "tcp", "command", "none")
 LIMIT_KEYS = tuple(CircuitBreakerLimits.model_fields)
 EJECTION_KEYS = ("after", "for", "percent")

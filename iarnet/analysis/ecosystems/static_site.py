@@ -70,7 +70,7 @@ def _site_profile(
         kind="static",
         start_command=NGINX_COMMAND,
         ports=make_ports(NGINX_PORT),
-        health=HealthCheck(type="http", path="/", port=NGINX_PORT),
+        health=HealthCheck(type="http", port=NGINX_PORT, startup_only=True),
         resources=estimate_resources("static"),
         generated_dockerfile=dockerfile,
         context=root,

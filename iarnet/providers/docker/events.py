@@ -30,16 +30,22 @@ async def stream_events(
     filters = {
         "type": "container",
         "label": f"{OWNER_LABEL}={owner}",
-        "event": ["start", "die", "destroy", "oom", "health_status"],
+        "event": ["start", "kill", "die", "destroy", "oom", "health_status"],
     }
+    signaled: set[str] = set()
     async for raw in engine.stream(lambda c: c.events(filters=filters, decode=True)):
-        mapped = _KINDS.get(raw.get("Action", ""))
+        action, id = raw.get("Action", ""), raw["Actor"]["ID"]
+        was_signaled = action == "die" and id in signaled
+        if action == "kill":
+            signaled.add(id)
+        elif action in ("die", "destroy"):
+            signaled.discard(id)
+        mapped = _KINDS.get(action)
         attributes = raw["Actor"]["Attributes"]
         if mapped is not None and is_instance_container(attributes, [attributes["name"]], DockerNames(owner)):
             kind, state = mapped
-            yield ProviderEvent(
-                provider_id=provider_id, kind=kind, instance=await _event_instance(engine, provider_id, raw, state)
-            )
+            instance = await _event_instance(engine, provider_id, raw, state)
+            yield ProviderEvent(provider_id=provider_id, kind=kind, instance=instance, was_signaled=was_signaled)
     raise ProviderUnavailable(
         "The Docker engine closed its event stream.",
         where=engine.connection.url,

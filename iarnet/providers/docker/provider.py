@@ -360,7 +360,16 @@ class DockerProvider:
         self, spec: InstanceSpec, condition: DependencyCondition, started: Instance | None = None
     ) -> Instance:
         """Poll the container until it meets the condition."""
-        return await poll_until_ready(self, spec, condition, started)
+        return await poll_until_ready(self, spec, condition, started, lambda: self._with_image_command(spec))
+
+    async def _with_image_command(self, spec: InstanceSpec) -> InstanceSpec:
+        """Fill in what the image sets. The spec's own values are kept, because the container's may hold secrets."""
+        try:
+            config = (await self._require_container(spec.name))["Config"]
+        except NotFound:
+            return spec
+        defaults = {"entrypoint": config.get("Entrypoint"), "command": config.get("Cmd")}
+        return spec.model_copy(update={k: tuple(v or ()) for k, v in defaults.items() if getattr(spec, k) is None})
 
     async def probe(self, name: str, check: HealthCheck) -> ProbeResult:
         """Run a health check once, by the most direct path to the container."""

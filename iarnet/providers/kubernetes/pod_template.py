@@ -225,8 +225,10 @@ def _build_probes(spec: InstanceSpec, command: list[str]) -> Object:
         # The kubelet reads the container's state again after this hook, before it reports the container as running.
         # A timer in IARNet could instead expire while a busy kubelet has not reported an exit yet.
         return {"lifecycle": {"postStart": {"sleep": {"seconds": _MIN_UPTIME_S}}}}
-    probe = _build_probe_handler(spec, check, command) | {"timeoutSeconds": math.ceil(check.timeout_s)}
-    periodic = probe | {"periodSeconds": math.ceil(check.interval_s), "failureThreshold": check.retries}
+    timeout = {"timeoutSeconds": math.ceil(check.timeout_s)}
+    probe = _build_probe_handler(spec, check, command) | timeout
+    periodic = _build_probe_handler(spec, check.periodic, command) | timeout
+    periodic |= {"periodSeconds": math.ceil(check.interval_s), "failureThreshold": check.retries}
     startup = probe | {"periodSeconds": 1, "failureThreshold": math.ceil(check.start_period_s) + _STARTUP_MARGIN_S}
     return {"startupProbe": startup, "readinessProbe": periodic, "livenessProbe": periodic}
 

@@ -108,7 +108,8 @@ async def test_polls_running_job_until_it_exits(memory: MemoryHarness) -> None:
 
 @pytest.fixture
 def fast_port_detection(monkeypatch: pytest.MonkeyPatch) -> None:
-    for name in ("_INITIAL_DELAY_S", "_CHECK_INTERVAL_S", "_CONFIRMATION_S"):
+    loopback = ("_LOOPBACK_CONFIRMATION_S", "_OTHER_LOOPBACK_CONFIRMATION_S")
+    for name in ("_INITIAL_DELAY_S", "_CHECK_INTERVAL_S", "_CONFIRMATION_S", *loopback):
         monkeypatch.setattr(port_mismatch, name, 0.02)
 
 
@@ -179,4 +180,28 @@ async def test_no_port_detection_for_databases_or_command_checks(
     memory.provider.break_readiness(spec.name)
     memory.provider.listen(spec.name, ListeningSocket(port=3000))
     with pytest.raises(NotReady):
+        await wait_for_instance(memory.provider, spec, "healthy", started)
+
+
+@pytest.mark.usefixtures("fast_port_detection")
+@pytest.mark.parametrize(("check", "port"), [("tcp", 8080), ("tcp", 5000), ("none", 8080)])
+async def test_loopback_listener_fails_before_start_period(memory: MemoryHarness, check: str, port: int) -> None:
+    env = (EnvVar(name="HOST", value="localhost"), EnvVar(name="DB_HOST", value="localhost"))
+    health = HealthCheck.model_validate({"type": check, "start_period_s": 600})
+    spec = instance_spec(memory, health=health).model_copy(update={"env": env})
+    started = await memory.provider.deploy(spec)
+    memory.provider.listen(spec.name, *(ListeningSocket(port=each, loopback=True) for each in (port, 41234)))
+    with pytest.raises(NotReady, match=rf"listening on 127\.0\.0\.1:{port} only") as raised:
+        await wait_for_instance(memory.provider, spec, "healthy", started)
+    assert "--set web.env.HOST=0.0.0.0`" in raised.value.hint
+    assert "DB_HOST" not in raised.value.hint
+    assert "health." not in raised.value.hint
+
+
+@pytest.mark.usefixtures("fast_port_detection")
+async def test_debugger_and_embedded_dns_are_not_taken_for_the_server(memory: MemoryHarness) -> None:
+    spec = instance_spec(memory, health=HealthCheck(type="tcp", start_period_s=0.3))
+    started = await memory.provider.deploy(spec)
+    memory.provider.listen(spec.name, *(ListeningSocket(port=each, loopback=True) for each in (9229, 41234)))
+    with pytest.raises(NotReady, match="did not become ready"):
         await wait_for_instance(memory.provider, spec, "healthy", started)

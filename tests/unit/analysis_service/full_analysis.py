@@ -86,6 +86,7 @@ API = Component(
         init=False,
         stop_grace_period_s=1.5,
         drain_timeout_s=2.5,
+        restart="on-failure",
         tmpfs={"/tmp": "size=1m"},
         shm_bytes=64 * MIB,
         pids=7,

@@ -226,7 +226,7 @@ SERVICE_FIELD_SUPPORT: Mapping[str, ComposeFieldSupport] = {
     **_with_same_note("no-effect", _PLACEMENT, "deploy.placement deploy.endpoint_mode"),
     **_with_same_note("built-in", _ROLLOUT, "deploy.update_config deploy.rollback_config"),
     "deploy.restart_policy": ComposeFieldSupport(
-        "built-in", "exited containers are always restarted, with exponential backoff and a restart budget"
+        "built-in", "exited containers are restarted with backoff, except a one-off service that exits with code 0"
     ),
     "deploy.resources": ComposeFieldSupport("supported", "resource limits and reservations"),
     "deploy.resources.limits": ComposeFieldSupport("supported", "resource limits"),
@@ -241,11 +241,11 @@ SERVICE_FIELD_SUPPORT: Mapping[str, ComposeFieldSupport] = {
     "deploy.resources.reservations.generic_resources": ComposeFieldSupport("no-effect", _PLACEMENT),
     # Built-in behavior and ignored fields.
     "restart": ComposeFieldSupport(
-        "built-in", "exited containers are always restarted, with exponential backoff and a restart budget"
+        "built-in", "exited containers are restarted with backoff, except a one-off service that exits with code 0"
     ),
     **_with_same_note(
         "no-effect",
-        "exited containers are always restarted; to run a job, make another service depend on it with "
+        "a service with ports is always restarted; to run it as a job, make another service depend on it with "
         "`service_completed_successfully`",
         "restart=no restart=on-failure",
     ),

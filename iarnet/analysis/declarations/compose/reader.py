@@ -298,9 +298,11 @@ class _ProjectTranslator:
 
     def _component(self, name: str, service: YamlNode) -> DeclaredComponent:
         spec = service.mapping(f"Service {name}")
-        if name in self.jobs:  # A job is never restarted, so `restart` needs no warning.
-            spec = {key: node for key, node in spec.items() if key != "restart"}
         declared = DeclaredComponent(self.names[name])
+        if not {"ports", "expose"} & spec.keys() and service_fields.is_final_on_success(spec):
+            declared.facts["may_complete"] = True
+        if name in self.jobs or "may_complete" in declared.facts:  # `restart` applies, so it needs no warning.
+            spec = {key: node for key, node in spec.items() if key != "restart"}
         declared.evidence.append(FieldEvidence("component", name, service.path, service.line))
         self._warn_unapplied(name, find_unapplied_compose_fields(spec, SERVICE_FIELD_SUPPORT))
         spec = service_fields.normalize_legacy_compose_fields(spec)

@@ -16,7 +16,7 @@ from iarnet.analysis.declarations.quantities import (
     split_command,
     with_min_start_period,
 )
-from iarnet.analysis.declarations.yaml_tree import YamlNode
+from iarnet.analysis.declarations.yaml_tree import YamlNode, get_yaml_node
 from iarnet.models.component import UNPRIVILEGED_CAPABILITIES, BuildSpec, HealthCheck, Port
 from iarnet.models.listen_address import parse_host_ip
 from iarnet.models.resources import Resources
@@ -218,6 +218,13 @@ def _count_gpus(node: YamlNode) -> int:
         if not kinds or kinds & {"gpu", "nvidia", "compute"}:
             found += int(count) if count.isdigit() else len(ids) or 1
     return found
+
+
+def is_final_on_success(spec: dict[str, YamlNode]) -> bool:
+    """Return whether Compose leaves a service's container stopped after it exits with code 0."""
+    if policy := get_yaml_node(spec.get("deploy"), "restart_policy", "condition"):
+        return policy.raw != "any"
+    return "restart" not in spec or spec["restart"].raw not in ("always", "unless-stopped")
 
 
 def parse_deploy_mode(node: YamlNode) -> str | None:

@@ -329,7 +329,7 @@ def _health_check(
     is_static: bool,
 ) -> HealthCheck | None:
     if is_static:
-        return HealthCheck(type="http", path="/", port=port)
+        return HealthCheck(type="http", port=port, startup_only=True)
     if port is None:
         return None
     _add_file_routes(files, project, facts)
