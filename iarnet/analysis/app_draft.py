@@ -31,6 +31,7 @@ class ComponentDraft:
         facts: Values keyed by field name of `Component`, plus scratch keys that passes share.
         env: Environment variables that are declared or that analysis has set.
         env_reads: Environment variables that the code reads.
+        image_env: Environment variables that the repository's Dockerfile sets.
         service: The backing service that this component is, if any.
         inferred: True for a backing service that analysis added because the code needs it.
     """
@@ -40,6 +41,7 @@ class ComponentDraft:
     facts: dict[str, Any] = field(default_factory=dict)
     env: dict[str, EnvVar] = field(default_factory=dict)
     env_reads: dict[str, EnvVar] = field(default_factory=dict)
+    image_env: dict[str, str] = field(default_factory=dict)
     profile: ProjectProfile | None = None
     service: BackingService | None = None
     inferred: bool = False
@@ -89,6 +91,11 @@ class ComponentDraft:
             return
         required = known.required if known else False
         self.env[name] = EnvVar(name=name, value=value, secret=secret, required=required and value is None)
+
+    def set_fallback_env(self, name: str, value: str) -> None:
+        """Set a conventional default, unless the Dockerfile has a value that is not limited to localhost."""
+        if "localhost" in (self.image_env.get(name) or "localhost"):
+            self.set_default_env(name, value)
 
     def add_volume(self, path: str, name: str = "") -> bool:
         """Add a volume at `path` unless an existing volume covers it, and return whether one was added.
@@ -155,6 +162,14 @@ class ComponentDraft:
         """Return the literal value of an environment variable, or None if it is unset or uses a secret."""
         known = self.env.get(name)
         return known.value if known and not known.secret else None
+
+    def declared_value(self, name: str) -> str:
+        """Return the literal value of a variable in the component or else in its Dockerfile, or `""`."""
+        return self.env_value(name) or self.image_env.get(name, "")
+
+    def evidence_of(self, name: str) -> Evidence | None:
+        """Return the first evidence for a fact, or None."""
+        return next((evidence for evidence in self.evidence if evidence.fact == f"{self.name}.{name}"), None)
 
     def has_env(self, name: str) -> bool:
         """Return whether an environment variable has a value or a secret."""

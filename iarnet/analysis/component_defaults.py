@@ -6,6 +6,7 @@ from iarnet.analysis.app_draft import AppDraft, ComponentDraft
 from iarnet.analysis.base import RepoFiles
 from iarnet.analysis.ecosystems.default_resources import count_server_processes
 from iarnet.analysis.ecosystems.migration_commands import runs_migrations
+from iarnet.analysis.ecosystems.server_commands import parse_port_value
 from iarnet.analysis.readme_instructions import find_readme_port
 from iarnet.models.component import HealthCheck, Port
 from iarnet.models.container import ContainerOptions
@@ -41,8 +42,7 @@ def assign_default_ports(files: RepoFiles, app: AppDraft) -> None:
             draft.facts["ports"] = classified if draft.service else tuple(http_first)
         if draft.kind not in SERVER_KINDS or draft.facts.get("ports"):
             continue
-        declared = draft.env_value("PORT") or ""
-        known = int(declared) if re.fullmatch(r"[1-9]\d{0,4}", declared) and int(declared) < 65536 else None
+        known = parse_port_value(draft.declared_value("PORT"))
         port = known or find_readme_port(files, draft.root or ".") or ASSUMED_PORT
         draft.facts["ports"] = (Port(port=port),)
         if not known and not _reads_port(draft):
@@ -65,14 +65,9 @@ _NON_HTTP_PORTS = frozenset((
 
 
 def _set_port_env(draft: ComponentDraft) -> None:
-    """Set `PORT` if the code reads it, and the project's own port variable if that has a default."""
-    if draft.port is None or draft.kind not in SERVER_KINDS:
-        return
-    if _reads_port(draft):
-        draft.set_default_env("PORT", str(draft.port))
-    port_variable = draft.env_reads.get((draft.profile and draft.profile.port_env) or "")
-    if port_variable and port_variable.value:
-        draft.set_default_env(port_variable.name, str(draft.port))
+    """Set `PORT` if the process expects it and the image does not set it."""
+    if draft.port and draft.kind in SERVER_KINDS and _reads_port(draft) and "PORT" not in draft.image_env:
+        draft.set_default_env("PORT", str(draft.facts.get("listen_port") or draft.port))
 
 
 def _reads_port(draft: ComponentDraft) -> bool:

@@ -21,22 +21,24 @@ from iarnet.analysis.declarations.dockerfile.reader import (
     is_third_party_dockerfile,
 )
 from iarnet.analysis.declarations.dockerfile.stages import (
+    VARIABLE_REFERENCE,
     read_base_image_and_env,
     read_code_volumes,
     read_dockerfile_component_fields,
     read_entrypoint_and_cmd,
-    read_port_variables,
 )
 from iarnet.analysis.declarations.quantities import command_to_argv
 from iarnet.analysis.directory_roles import has_manifest
 from iarnet.analysis.docker_run_options import apply_docker_run_options
 from iarnet.analysis.dockerfiles.compile_stages import prepend_compile_stages
+from iarnet.analysis.ecosystems.server_commands import ServerCommand, expand_scripts, parse_server_command
 from iarnet.analysis.image_project_detection import (
     detect_bind_mounted_project,
     detect_project_built_into_image,
     find_source_root,
     infer_language_from_image,
 )
+from iarnet.analysis.port_resolution import align_with_port, promote_to_server, resolve_port
 from iarnet.analysis.project_discovery import ProjectDetector
 from iarnet.analysis.service_catalog import BackingService
 from iarnet.errors import InvalidComponent
@@ -198,6 +200,11 @@ def _enrich_from_source(
         del draft.facts["build"]
         build, facts = None, {}
     declared = draft.facts.get("kind")
+    if build and build.dockerfile:
+        draft.image_env = read_base_image_and_env(files, build.dockerfile, build.target)[1]
+    command = _read_server_command(files, draft, profile, start)
+    if profile and declared not in ("worker", "job"):
+        profile = promote_to_server(profile, command, is_main=start == facts.get("start_command"))
     is_background = declared == "job" or bool(
         started and (declared or (profile and profile.kind)) in ("worker", "job")
     )
@@ -209,10 +216,11 @@ def _enrich_from_source(
     if build and build.dockerfile and (paths := read_code_volumes(files, build.dockerfile, build.target)):
         options = draft.facts.get("container", ContainerOptions())
         draft.facts["container"] = options.model_copy(update={"code_volumes": paths})
+    detected = profile.ports if profile else ()
+    if not (is_background or draft.service or declared == "worker"):
+        profile = resolve_port(draft, profile, command, facts.get("ports", ()))
     if build and build.dockerfile and not draft.service and declared != "job":
         apply_docker_run_options(files, draft, build, facts.get("volumes", ()))
-    if profile and "ports" not in facts:
-        _take_port_from_env(files, draft, build, profile)
     if profile:
         _enrich_from_profile(draft, profile)
     elif build and build.dockerfile and not draft.service:
@@ -235,8 +243,26 @@ def _enrich_from_source(
         draft.facts["build"] = draft.facts["build"].model_copy(update={"overlay": added})
     _apply_start_command(draft)
     _clear_entrypoint_for_procfile(files, draft)
-    if build and build.dockerfile:
-        _relax_env_set_by_image(draft, read_base_image_and_env(files, build.dockerfile, build.target)[1])
+    _relax_env_set_by_image(draft)
+    align_with_port(draft, detected)
+
+
+def _read_server_command(
+    files: RepoFiles, draft: ComponentDraft, profile: ProjectProfile | None, start: str | None
+) -> ServerCommand:
+    """Parse the command that the container runs, with its entrypoint, scripts and declared variables."""
+    build, text = draft.build, start or (profile and profile.start_command) or ""
+    if build and build.dockerfile and "command" in draft.facts and "entrypoint" not in draft.facts:
+        text = f"{read_entrypoint_and_cmd(files, build.dockerfile, build.target)[0]} {text}"
+    expanded = expand_scripts(files, profile.root if profile else draft.root or ".", text)
+    if not start and (expanded == text or (build and build.dockerfile)):
+        return ServerCommand()  # A generated command only repeats the detected port.
+
+    def substitute(found: re.Match[str]) -> str:
+        name = found[1] or found[3]
+        return (not name.endswith("PORT") and draft.declared_value(name)[:500]) or found[0]
+
+    return parse_server_command(VARIABLE_REFERENCE.sub(substitute, expanded))
 
 
 def _is_third_party_tool(files: RepoFiles, app: AppDraft, draft: ComponentDraft, build: BuildSpec | None) -> bool:
@@ -247,9 +273,9 @@ def _is_third_party_tool(files: RepoFiles, app: AppDraft, draft: ComponentDraft,
     )
 
 
-def _relax_env_set_by_image(draft: ComponentDraft, image_env: dict[str, str]) -> None:
+def _relax_env_set_by_image(draft: ComponentDraft) -> None:
     """Clear the required flag and the default of each environment variable that the image already sets."""
-    for name in image_env.keys() & draft.env_reads.keys():
+    for name in draft.image_env.keys() & draft.env_reads.keys():
         draft.env_reads[name] = draft.env_reads[name].model_copy(update={"required": False, "value": None})
 
 
@@ -283,21 +309,6 @@ def _has_duplicate_host_ports(app: AppDraft, draft: ComponentDraft) -> bool:
     taken = {port.host_port for port in draft.facts.get("ports", ())}
     others = [other.facts.get("ports", ()) for other in app.drafts if other is not draft]
     return bool(taken - {None}) and any(taken == {port.host_port for port in ports} for ports in others)
-
-
-def _take_port_from_env(
-    files: RepoFiles, draft: ComponentDraft, build: BuildSpec | None, profile: ProjectProfile
-) -> None:
-    """Take the port from the project's port variable, as set for the component or in the Dockerfile."""
-    configured = draft.env_value(profile.port_env or "") or ""
-    if re.fullmatch(r"[1-9]\d{1,4}", configured) and int(configured) < 65536:
-        draft.merge_fact("ports", (Port(port=int(configured)),))
-        return
-    path = (build.dockerfile if build else None) or ""
-    found = read_port_variables(files, path, build.target).get(profile.port_env or "") if build and path else None
-    if found:
-        source = FieldEvidence("ports", f"{profile.port_env}={found[0]}", path, found[1])
-        draft.merge_fact("ports", (Port(port=found[0]),), source, "dockerfile")
 
 
 def _detect_extended_service(files: RepoFiles, app: AppDraft, draft: ComponentDraft, build: BuildSpec) -> None:

@@ -102,7 +102,7 @@ def generate_secret_keys(files: RepoFiles, app: AppDraft) -> None:
             {*_ALLOWED_HOSTS_ENV, *find_allowed_hosts_env(files, draft)},
         )
         if _AUTHJS_PACKAGES & draft.dependencies:
-            draft.set_default_env(_TRUST_HOST_ENV, "true")
+            draft.set_fallback_env(_TRUST_HOST_ENV, "true")
         for name in _implicit_keys(draft):
             draft.set_default_env(name, "{secret}", f"keys/{to_component_name(name)}")
         for name in {*draft.env_reads, *draft.env}:
@@ -123,9 +123,9 @@ def generate_secret_keys(files: RepoFiles, app: AppDraft) -> None:
                 times = 3 if name in long_keys else 1 + name.endswith("_BASE")
                 draft.set_default_env(name, "{secret}" * times, f"keys/{to_component_name(name)}")
             elif name in _MIGRATION_FLAGS:
-                draft.set_default_env(name, "true")
+                draft.set_fallback_env(name, "true")
             elif name in host_lists:
-                draft.set_default_env(name, "*")
+                draft.set_fallback_env(name, "*")
 
 
 def _implicit_keys(draft: ComponentDraft) -> list[str]:

@@ -216,7 +216,8 @@ class _OmissionResolver:
         self.app.warnings.append(warning)
 
     def _roots(self) -> set[str | None]:
-        return {root for draft in self.app.drafts for root in (draft.root, draft.profile and draft.profile.root)}
+        drafts = self.app.drafts
+        return {draft.root for draft in drafts} | {draft.profile.root for draft in drafts if draft.profile}
 
     def _has_warning(self, path: str, code: str = "") -> bool:
         warnings = (*self.app.warnings, *(warning for draft in self.app.drafts for warning in draft.warnings))

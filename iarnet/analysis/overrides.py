@@ -22,6 +22,13 @@ from iarnet.analysis.declarations.quantities import (
 )
 from iarnet.analysis.declarations.rollout import ROLLOUT_KEYS
 from iarnet.analysis.declarations.schedules import SCHEDULE_KEYS, create_schedule, set_schedule_fields
+from iarnet.analysis.ecosystems.server_commands import (
+    ServerCommand,
+    format_port_value,
+    parse_port_value,
+    parse_server_command,
+    replace_listen_port,
+)
 from iarnet.analysis.graph_overrides import (
     GRAPH_FIELDS,
     add_and_remove_components,
@@ -29,9 +36,10 @@ from iarnet.analysis.graph_overrides import (
     is_graph_key,
     list_removed_components,
 )
+from iarnet.analysis.port_resolution import COMMAND_PORT_FACT, PORT_VARIABLE_FACT
 from iarnet.analysis.rollout_overrides import APP_ROLLOUT_PREFIX, apply_rollout_overrides
 from iarnet.errors import InvalidComponent, InvalidInput
-from iarnet.models.analysis import Analysis, Evidence
+from iarnet.models.analysis import Analysis, AnalysisWarning, Evidence
 from iarnet.models.app import AppOverrides
 from iarnet.models.component import (
     CircuitBreakerLimits,
@@ -81,6 +89,7 @@ def apply_overrides(analysis: Analysis, overrides: AppOverrides, app: str = "") 
     removed = list_removed_components(overrides.values)
     components = {c.name: _with_app_variables(c, analysis, overrides) for c in analysis.components}
     evidence = list(analysis.evidence)
+    warnings = list(analysis.warnings)
     observed = _select_observed_ports(analysis, overrides)
     values = _select_component_keys(observed | overrides.values, removed)
     # Choosing a health check resets `startup_only`, so an explicit value comes last.
@@ -88,17 +97,16 @@ def apply_overrides(analysis: Analysis, overrides: AppOverrides, app: str = "") 
         if is_graph_key(key):
             continue
         name, field = _parse_key(key, components)
-        before = components[name].port
-        if key in observed and not before:
+        if key in observed and not components[name].port:
             components[name] = _convert_to_server(components[name], value, publish=not analysis.has_published_port)
         else:
             setting = value.removesuffix("/tcp") if key in observed else value
             components[name] = _apply_override(components[name], field, setting, key)
-        if field == "port" and before:
-            _update_port_references(components, name, before.port)
         detector = "startup" if key in observed else "user"
         visible_value = "" if ".env." in key else value
         evidence.append(Evidence(fact=key, value=visible_value, file="overrides", detector=detector))
+    for original in analysis.components:
+        warnings += _reconcile_port(components, original, analysis, overrides.values)
     for key, secret in _select_component_keys(overrides.secrets, removed).items():
         name, field = _parse_key(key, components)
         if field.startswith("file."):
@@ -113,7 +121,7 @@ def apply_overrides(analysis: Analysis, overrides: AppOverrides, app: str = "") 
     final = apply_rollout_overrides([*map(apply_rewrite_setting, components.values())], overrides.values)
     changed = {
         "components": final,
-        "warnings": replace_rewrite_warnings(analysis.warnings, final),
+        "warnings": replace_rewrite_warnings(warnings, final),
         "evidence": tuple(evidence),
     }
     return connect_components(analysis.model_copy(update=changed), overrides.values)
@@ -264,17 +272,53 @@ def _with_file(component: Component, file: str, secret: str, key: str) -> Compon
 
 
 def _override_port(component: Component, value: str) -> dict[str, Any]:
-    """Change the listening port, along with the health check and the `PORT` variable that refer to it."""
+    """Change the listening port, along with the health check that refers to it."""
     number = _parse_integer(value)
     old = component.port
     first = (old or Port(port=number)).model_copy(update={"port": number})
     changed: dict[str, Any] = {"ports": (Port.model_validate(first.model_dump()), *component.ports[1:])}
     if component.health and old and component.health.port == old.port:
         changed["health"] = component.health.model_copy(update={"port": number})
-    port_variables = [v for v in component.env if v.name == "PORT" and old and v.value == str(old.port)]
-    if port_variables:
-        changed["env"] = _with_env(component, EnvVar(name="PORT", value=str(number))).env
     return changed
+
+
+def _reconcile_port(
+    components: dict[str, Component], original: Component, analysis: Analysis, values: Mapping[str, str]
+) -> list[AnalysisWarning]:
+    """Make a component's port, port variables and generated image agree after one of them is overridden.
+
+    Returns a warning if the command sets another port than the override does.
+    """
+    name, component = original.name, components[original.name]
+    if not (original.port and component.port):
+        return []
+    old, port = original.port.port, component.port.port
+    facts = {e.fact.removeprefix(f"{name}."): e.value for e in analysis.evidence if e.detector == "ports"}
+    command = ServerCommand(parse_port_value(facts.get(COMMAND_PORT_FACT, "")), facts.get(PORT_VARIABLE_FACT))
+    if f"{name}.command" in values:
+        parsed = parse_server_command(values[f"{name}.command"])
+        command = parsed if parsed.listens else ServerCommand(variable=command.variable)
+    elif port == old:
+        command = ServerCommand(variable=command.variable)
+    overridden = {v.name: v.value or "" for v in component.env if v not in original.env}
+    selected = command.port or parse_port_value(overridden.get(command.variable or "", ""))
+    if f"{name}.port" not in values and port == old:
+        port = selected or (not command.variable and command.default) or old
+        component = _update(component, **_override_port(component, str(port)))
+    stale = [v.name for v in component.env if v.name == "PORT" and v.value == str(old)]
+    for variable in {*stale, "" if command.port else command.variable or ""} - {"", *overridden}:
+        if port != old or f"{name}.command" in values:
+            component = _with_env(component, EnvVar(name=variable, value=format_port_value(variable, port)))
+    if component.build and component.build.dockerfile_inline and not command.port and not component.command:
+        text = replace_listen_port(component.build.dockerfile_inline, old, port)
+        start = component.start_command and replace_listen_port(component.start_command, old, port)
+        build = component.build.model_copy(update={"dockerfile_inline": text})
+        component = _update(component, build=build, start_command=start)
+    components[name] = component
+    _update_port_references(components, name, old)
+    source = "its start command" if command.port else command.variable
+    message = f"{name}: port {port} is set, but {source} sets port {selected}. Change one of them."
+    return [AnalysisWarning(code="contradiction", message=message)] if selected not in (None, port) else []
 
 
 def _update_port_references(components: dict[str, Component], moved: str, old: int) -> None:

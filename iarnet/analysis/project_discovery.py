@@ -18,9 +18,11 @@ from iarnet.analysis.declarations.compose.dependencies import is_valid_host_alia
 from iarnet.analysis.declarations.dockerfile.reader import find_runnable_dockerfiles, list_copied_paths
 from iarnet.analysis.directory_roles import DEPLOYMENT_DIRS, find_manifests, has_manifest, rank_auxiliary_dir
 from iarnet.analysis.ecosystems.local_packages import find_local_packages
+from iarnet.analysis.ecosystems.server_commands import expand_scripts, parse_server_command
 from iarnet.analysis.ecosystems.shell_script import extract_script_command
 from iarnet.analysis.ecosystems.start_commands import ECOSYSTEM_BY_EXECUTABLE
 from iarnet.analysis.ecosystems.start_commands import split_command as words_of
+from iarnet.analysis.port_resolution import promote_to_server
 from iarnet.errors import InvalidComponent
 from iarnet.models.edge import Edge
 
@@ -120,6 +122,9 @@ class ProjectDetector:
                 where=root,
                 hint="Check the project files in that directory.",
             ) from error
+        if profile and not start and profile.kind in ("worker", "job"):
+            command = parse_server_command(expand_scripts(self._files, root, profile.start_command or ""))
+            profile = promote_to_server(profile, command, is_main=True)
         return profile and replace(profile, ecosystem=ecosystem.name)
 
 

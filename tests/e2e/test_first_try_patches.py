@@ -1,4 +1,4 @@
-"""Source rewrites are visible and optional, and Git LFS content reaches the application."""
+"""Source rewrites are visible and optional."""
 
 from pathlib import Path
 

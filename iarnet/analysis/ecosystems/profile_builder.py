@@ -1,6 +1,5 @@
 """Construction of a project profile from a detector's outline of a service; shared by the simpler detectors."""
 
-import re
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
 
@@ -19,6 +18,7 @@ from iarnet.analysis.ecosystems.scan_results import (
     find_primary_listener,
     make_ports,
 )
+from iarnet.analysis.ecosystems.server_commands import format_port_value
 from iarnet.models.component import ComponentKind
 
 DEFAULT_PORT = 8080
@@ -211,7 +211,7 @@ def _port_env_values(outline: DetectedService, listener: SocketListener | None, 
         listener.env_var if listener and not outline.fixed_port else None
     )
     if variable:
-        env_values[variable] = f":{port}" if re.search(r"ADDR|LISTEN|BIND", variable) else str(port)
+        env_values[variable] = format_port_value(variable, port)
     return env_values
 
 

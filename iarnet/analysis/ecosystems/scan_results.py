@@ -74,6 +74,7 @@ class SourceScanResult:
     """Facts collected from the source code of one service.
 
     Attributes:
+        handlers: Exported request handlers, which listen only if the runtime starts their file.
         named_ports: Port and overriding environment variable by identifier, to resolve `port_symbol`.
         serves_html: The service responds with HTML.
         optional_env: Variables whose presence the code checks before it uses them.
@@ -83,6 +84,7 @@ class SourceScanResult:
 
     env: list[EnvVarRead] = field(default_factory=list)
     listeners: list[SocketListener] = field(default_factory=list)
+    handlers: list[SocketListener] = field(default_factory=list)
     health_routes: list[HealthRoute] = field(default_factory=list)
     named_ports: dict[str, tuple[int | None, str | None]] = field(default_factory=dict)
     serves_html: bool = False
@@ -101,6 +103,7 @@ class SourceScanResult:
         """Add all facts of `other`; existing named ports take precedence."""
         self.env += other.env
         self.listeners += other.listeners
+        self.handlers += other.handlers
         self.health_routes += other.health_routes
         self.named_ports = other.named_ports | self.named_ports
         self.serves_html = self.serves_html or other.serves_html

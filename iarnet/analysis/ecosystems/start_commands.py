@@ -9,14 +9,27 @@ MAX_COMMAND_CHARS = 4_000  # characters; the rest of a command is ignored
 
 _PORT_FLAGS = (
     re.compile(
-        r"(?:--(?:server[._-])?port|--http-port|-p|-l|--listen)[= ]\s*(?:tcp://)?(?:[\w.\[\]:]{0,60}:)?(\d{2,5})(?![\w.])"
+        r"(?:(?<![\w-])(?:--?(?:server[._-]|http[.-])?port|-l|--listen)[= ]|(?<![\w-])-p[= ]?)\s*(?:tcp://)?"
+        r"(?:[\w.*\[\]:]{0,60}:)?(\d{2,5})(?![\w.])"
     ),
-    re.compile(r"(?:--bind|-b|--addr|-addr|--address|--http)[= ]\s*\[?[\w.:]{0,60}\]?:(\d{2,5})(?![\w.])"),
-    re.compile(r"\b(?:PORT|SERVER_PORT|server\.port)[=:]-?\s*(\d{2,5})\b"),
-    re.compile(r"(?:runserver|daphne|serve)\b.{0,80}?(?:\s|[\w.]{0,40}:)(\d{4,5})(?![\w.])"),
-    re.compile(r"\$\{PORT:-(\d{2,5})\}"),
+    re.compile(
+        r"(?<![\w-])(?:--?(?:bind|addr|address|http|http-socket|listen(?:-addr)?|urls)|-b|-S)[= ]\s*"
+        r"(?:(?:http|tcp)://)?\[?[\w.:*+]{0,60}\]?:(\d{2,5})(?![\w.])"
+    ),
+    re.compile(r"(?:\b(?:PORT|SERVER_PORT|server\.port)|-D[\w.]{0,20}(?:http|server)\.port)[=:]-?\s*(\d{2,5})\b"),
+    re.compile(r"(?:runserver|http\.server) (?:-\S{1,40} ){0,4}(?:[\w.\[\]:]{0,40}:)?(\d{2,5})(?![\w.])"),
+    re.compile(r"(?:runserver|daphne|serve)\b.{0,80}?(?:(?<!timeout)\s|[\w.]{0,40}:)(\d{4,5})(?![\w.])"),
+    re.compile(r"\$\{\w{0,40}PORT:?-(\d{2,5})\}"),
 )
-_PORT_VARIABLE = re.compile(r"\$\{?([A-Z_]*PORT)\b")
+_OTHER_PORTS = re.compile(
+    r"\b(?:pg_isready|psql|mysql\w{0,9}|redis-cli|mongosh|nc|mkdir|wait-for[\w.-]{0,9})\s(?:(?! -- )[^&;\n]){0,300}"
+    r"|\bdebugpy\s[^&;\n]{0,40}--listen[= ]\S{1,60}"
+    r"|\s(?:--host|-h)[= ](?!localhost)[a-z][\w.-]{0,80}\s{1,9}(?:--port|-p)[= ]\S{1,40}"
+)
+"""Options with the port of another server or of a debugger."""
+_PORT_VARIABLE = re.compile(
+    r"\$\{?(?!DB|DATABASE|PG|POSTGRES|MYSQL|REDIS|RABBIT|MONGO|KAFKA|SMTP|MAIL)((?:[A-Z_]{1,60}_)?PORT)\b"
+)
 _JOB_COMMANDS = re.compile(
     r"manage\.py (migrate|collectstatic|loaddata)|alembic upgrade|flask db upgrade|prisma (migrate|db)|knex migrate"
     r"|sequelize db:migrate|typeorm migration|\bmigrate\b.{0,80}\bup\b|\bmigrations?:(run|up|deploy|latest)\b"
@@ -49,13 +62,14 @@ _ASSIGNMENT = re.compile(r"[A-Za-z_][A-Za-z0-9_]*=")
 
 def parse_port(command: str) -> int | None:
     """Return the port that the command sets in a flag or a variable assignment, or None."""
-    found = (match for pattern in _PORT_FLAGS if (match := pattern.search(command[:MAX_COMMAND_CHARS])))
+    own = _OTHER_PORTS.sub("", command[:MAX_COMMAND_CHARS])
+    found = (match for pattern in _PORT_FLAGS if (match := pattern.search(own)))
     return next((int(match[1]) for match in found if 0 < int(match[1]) < 65536), None)
 
 
 def parse_port_variable(command: str) -> str | None:
     """Return the environment variable that the command reads its port from: `PORT` for `--bind :$PORT`."""
-    found = _PORT_VARIABLE.search(command[:MAX_COMMAND_CHARS])
+    found = _PORT_VARIABLE.search(_OTHER_PORTS.sub("", command[:MAX_COMMAND_CHARS]))
     return found[1] if found else None
 
 

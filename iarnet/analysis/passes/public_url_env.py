@@ -21,7 +21,7 @@ def set_public_url_env(_files: RepoFiles, app: AppDraft) -> None:
     for draft in app.drafts:
         if draft.kind in SERVER_KINDS and draft.port:
             for name, value in _localhost_defaults(draft).items():
-                draft.set_default_env(name, value)
+                draft.set_fallback_env(name, value)
 
 
 def rewrite_nextjs_public_urls(_files: RepoFiles, app: AppDraft) -> None:

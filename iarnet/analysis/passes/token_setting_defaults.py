@@ -23,7 +23,7 @@ def set_auth_token_defaults(_files: RepoFiles, app: AppDraft) -> None:
                 if _ALGORITHM.fullmatch(name)
                 else _lifetime(draft, name) or _dummy_libsql_token(draft, name)
             ):
-                draft.set_default_env(name, value)
+                draft.set_fallback_env(name, value)
 
 
 def _lifetime(draft: ComponentDraft, name: str) -> str:

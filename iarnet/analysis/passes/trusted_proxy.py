@@ -20,4 +20,4 @@ def trust_forwarded_headers(_files: RepoFiles, app: AppDraft) -> None:
     for draft in app.drafts:
         build = draft.build
         if draft.kind in SERVER_KINDS and draft.facts.get("framework") in _FRAMEWORKS and build and build.dockerfile:
-            draft.set_default_env(_TRUSTED_IPS_ENV, "*")
+            draft.set_fallback_env(_TRUSTED_IPS_ENV, "*")

@@ -110,13 +110,6 @@ def read_code_volumes(files: RepoFiles, path: str, target: str | None = None) ->
     )
 
 
-def read_port_variables(files: RepoFiles, path: str, target: str | None = None) -> dict[str, tuple[int, int]]:
-    """Map each `ENV` variable whose value could be a port to (port, line)."""
-    if stage := find_dockerfile_stage(files, path, target):
-        return {name: (int(stage.variables[name]), n) for name, n in stage.env_lines.items() if _is_port(stage, name)}
-    return {}
-
-
 def find_dockerfile_stage(files: RepoFiles, path: str, target: str | None = None) -> DockerfileStage | None:
     """Return a stage, or None if it does not exist or the Dockerfile cannot be parsed."""
     try:

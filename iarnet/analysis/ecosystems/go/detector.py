@@ -33,6 +33,7 @@ from iarnet.analysis.ecosystems.scan_results import (
     find_primary_listener,
     make_ports,
 )
+from iarnet.analysis.ecosystems.server_commands import format_port_value
 from iarnet.models.component import ComponentKind
 
 VERSIONS = tuple(f"1.{minor}" for minor in range(21, 27))
@@ -331,9 +332,7 @@ def _select_port(
 def _port_env_values(main: _MainPackage, listener: SocketListener | None, port: int | None) -> dict[str, str]:
     """Return the value of the port variable, if any; as `:PORT` when the variable holds an address."""
     variable = start_commands.parse_port_variable(main.start) or (listener.env_var if listener else None)
-    if not port or not variable:
-        return {}
-    return {variable: f":{port}" if re.search(r"ADDR|LISTEN|BIND", variable) else str(port)}
+    return {variable: format_port_value(variable, port)} if port and variable else {}
 
 
 def _record_evidence(

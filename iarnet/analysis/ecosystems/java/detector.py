@@ -52,6 +52,7 @@ from iarnet.analysis.ecosystems.scan_results import (
     find_primary_listener,
     make_ports,
 )
+from iarnet.analysis.ecosystems.server_commands import FRAMEWORK_PORT_VARIABLES
 from iarnet.analysis.service_catalog import EMBEDDED_JAVA_DATABASES
 from iarnet.models.component import ComponentKind, Port
 
@@ -410,6 +411,8 @@ def _service_profile(
     if framework == "vertx" and listener and listener.file.endswith(".json") and not (start or entry):
         build = replace(build, start=build.start + _vertx_conf_option(files, listener))
     env_values = {listener.env_var: str(port)} if listener and listener.env_var and port else {}
+    if start and build.start != start and start_commands.parse_port(start):  # The option is lost with the command.
+        env_values |= dict.fromkeys(FRAMEWORK_PORT_VARIABLES.get(framework or "", ()), str(port))
     _use_framework_health_route(project, facts)
     file, line = (entry.file, entry.line) if entry else (project.manifest, 1)
     evidence.add("language", _language(files, project.root), project.manifest)

@@ -35,6 +35,7 @@ from iarnet.analysis.ecosystems.node.frameworks import (
     find_server_framework,
     plan_node_serving,
 )
+from iarnet.analysis.ecosystems.node.listeners import select_listeners
 from iarnet.analysis.ecosystems.node.manifests import NodeProject, find_parent_dependencies, read_node_project
 from iarnet.analysis.ecosystems.node.monorepo_apps import (
     MonorepoApp,
@@ -116,6 +117,7 @@ class NodeDetector:
         if process is None:
             return _library_profile(files, project, framework, facts, evidence)
         restrict_listeners_to_command(files, project, facts, process.command)
+        process = select_listeners(files, project, process, facts)
         profile = _service_profile(files, project, framework, facts, process, evidence)
         workers = () if start else tuple(_worker_profiles(files, project, facts, process))
         return replace(profile, workers=workers)
@@ -206,7 +208,8 @@ def _service_profile(
 ) -> ProjectProfile:
     is_static = process.serving.output is not None
     listener = find_primary_listener(facts)
-    dev_port = find_dev_port(files, project) if framework and framework.serves_html else None
+    scripts = () if process.script and not is_static else ("start", "serve", "preview", "dev")
+    dev_port = find_dev_port(files, project, scripts) if framework and framework.serves_html else None
     port, protocol = (
         (dev_port or static_site.NGINX_PORT, "http")
         if is_static

@@ -261,10 +261,9 @@ _STATIC_OUTPUTS = {
 }
 
 
-def find_dev_port(files: RepoFiles, project: NodeProject) -> int | None:
+def find_dev_port(files: RepoFiles, project: NodeProject, scripts: tuple[str, ...]) -> int | None:
     """Return the development port in the scripts, `.env` or config files; users know the app by that port."""
-    scripts = (project.scripts.get(name, "") for name in ("start", "serve", "preview", "dev"))
-    candidates = [start_commands.parse_port(script) for script in scripts]
+    candidates = [start_commands.parse_port(project.scripts.get(name, "")) for name in scripts]
     candidates += [
         _search_port(_ENV_PORT, files.text(join_path(project.root, name))) for name in (".env", ".env.production")
     ]

@@ -302,6 +302,13 @@ def _scan_listeners(path: str, text: str, facts: SourceScanResult, *, fastify: b
             path, line_number_at(text, found.start()), found[0], arguments, text, fastify=fastify
         ):
             facts.listeners.append(listener)
+    exported = _DEFAULT_EXPORT.search(text) if "export default" in text and not _LISTEN.search(text) else None
+    if exported and _is_fetch_handler(exported[1], text):
+        member = re.search(r"\bport\b\s{0,9}(?::\s{0,9}([^,}\n]{1,200}))?", text[exported.start() :])
+        port, env, name = _resolve_port(member[1] or "port", text) if member else (3000, "PORT", None)
+        facts.handlers.append(
+            SocketListener(path, line_number_at(text, exported.start()), port, env, port_symbol=name)
+        )
     for found in find_regex_matches(_GRPC, text):
         port, env, name = _resolve_port(found[1] or found[2], text)
         facts.listeners.append(
@@ -313,6 +320,17 @@ def _scan_listeners(path: str, text: str, facts: SourceScanResult, *, fastify: b
             continue
         port, env, name = _resolve_port(each.port, text)
         facts.listeners.append(SocketListener(path, each.line, port, env, each.host, each.protocol, name))
+
+
+_DEFAULT_EXPORT = re.compile(r"\bexport default\s{1,9}(\{|new \w{1,40}|\w{1,80})")
+
+
+def _is_fetch_handler(exported: str, text: str) -> bool:
+    """Return whether a default export has a `fetch` method, which Bun serves (https://bun.sh/docs/api/http)."""
+    if exported == "{":
+        return re.search(r"(?<![.\w])(?<!await )fetch\s{0,9}[:(,}]", text.partition("export default")[2]) is not None
+    created = re.search(rf"\b{exported}\b[^=\n]{{0,80}}=\s{{0,9}}(new \w{{1,40}})", text)
+    return (created[1] if created else exported) in ("new Hono", "new OpenAPIHono", "new Elysia")
 
 
 def _call_arguments(text: str) -> str:

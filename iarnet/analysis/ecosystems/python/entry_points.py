@@ -27,8 +27,9 @@ from iarnet.analysis.ecosystems.python.queue_workers import find_queue_workers
 from iarnet.models.component import ComponentKind
 
 ENTRY_FILES = tuple(f"{name}.py" for name in ENTRY_NAMES)
-_ASGI_FRAMEWORKS = ("fastapi", "starlette", "litestar", "quart", "fasthtml")
-_WSGI_FRAMEWORKS = ("flask", "falcon", "bottle", "dash")
+_BARE_HANDLERS = ("asgi", "wsgi")
+_ASGI_FRAMEWORKS = ("fastapi", "starlette", "litestar", "quart", "fasthtml", "asgi")
+_WSGI_FRAMEWORKS = ("flask", "falcon", "bottle", "dash", "wsgi")
 SERVER_PORTS = {"fastapi": 8000, "starlette": 8000, "litestar": 8000, "quart": 8000, "flask": 8000, "falcon": 8000,
                 "fasthtml": 8000,
                 "bottle": 8080, "dash": 8050, "sanic": 8000, "django": 8000, "streamlit": 8501, "gradio": 7860,
@@ -289,6 +290,10 @@ def _web_app_process(
     evidence: EvidenceCollector,
 ) -> PythonProcess | None:
     found = {m.path: (m, app) for m in modules if (app := _select_web_app(m))}
+    # A bare handler may be middleware of a framework's application, or be served by the project's own code.
+    framed = {path: pair for path, pair in found.items() if pair[1].framework not in _BARE_HANDLERS}
+    if framed or any(map(_starts_server, modules)):
+        found = framed
     candidates = [
         EntryPoint(
             path,
@@ -336,7 +341,7 @@ def _select_web_app(module: PythonModule) -> PythonAppObject | None:
     """Return the module's web application: an object before a factory, and then a conventional name."""
     apps = [app for app in module.apps if app.framework not in ("celery", "gradio")]
     names = ("app", "application", "server", "api", "create_app")
-    return min(apps, key=lambda app: (app.factory, app.name not in names), default=None)
+    return min(apps, key=lambda a: (a.framework in _BARE_HANDLERS, a.factory, a.name not in names), default=None)
 
 
 def _server_command(
@@ -435,12 +440,12 @@ _TOP_LEVEL_LOOP = re.compile(rf"^(?:[\w.]{{1,60}})?(?:{LONG_RUNNING_CODE.pattern
 def _starts_server(module: PythonModule) -> bool:
     from_calls = {module.qualified_name(call.func).rpartition(".")[2] for call in module.calls}
     servers = {"run_app", "serve_forever", "HTTPServer", "ThreadingHTTPServer", "TCPServer", "make_server",
-               "add_insecure_port", "start_server", "run_server", "run_simple"}  # fmt: skip
+               "add_insecure_port", "start_server", "run_server", "run_simple", "ThreadingTCPServer"}  # fmt: skip
     origins = {module.qualified_name(call.func) for call in module.calls}
     runs = bool(
         origins & {"uvicorn.run", "waitress.serve", "websockets.serve", "bottle.run", "socketio.run", "app.run"}
     )
-    return bool(from_calls & servers) or runs or _launches_gradio(module)
+    return bool(from_calls & servers) or {"bind", "listen"} <= from_calls or runs or _launches_gradio(module)
 
 
 def _launches_gradio(module: PythonModule) -> bool:

@@ -16,7 +16,7 @@ _RELEVANT_KEYWORDS = re.compile(
     r"|FastAPI|fasthtml|FastHTML|Flask|Starlette|Litestar|Quart|Sanic|[Ff]alcon|[Bb]ottle|Dash|[Cc]elery|dramatiq|streamlit|gradio|socketio"
     r"|tornado|aiohttp|\.run\(|run_app|[Ll]isten|Server\(|serve\(|start_server|add_(?:in)?secure_port|launch\(|make_server"
     r"|create_app\(|\.bind\(|/health|/ready|/live|/ping|/up|beat_schedule|STATIC_ROOT|ALLOWED_HOSTS"
-    r"|_forever|_polling|start_consuming"
+    r"|_forever|_polling|start_consuming|start_response|\(scope\b"
 )
 
 HIGH_PRIORITY_KEYWORDS = re.compile(
@@ -117,7 +117,7 @@ def parse_python_module(path: str, text: str | None, *, always: bool = False) ->
     module = PythonModule(path, text, tree, syntax_error)
     for node in _walk_inner_nodes(tree):
         _index_node(module, node)
-    module.apps = [*_assigned_apps(module), *_find_factories(module)]
+    module.apps = [*_assigned_apps(module), *_find_factories(module)] or _find_handlers(module)
     return module
 
 
@@ -244,6 +244,19 @@ def _find_factories(module: PythonModule) -> list[PythonAppObject]:
             module.factories[function.name] = framework
             if not _needs_arguments(function):
                 found.append(PythonAppObject(function.name, framework, function.lineno, factory=True))
+    return found
+
+
+def _find_handlers(module: PythonModule) -> list[PythonAppObject]:
+    """Return the functions with the signature of a WSGI (PEP 3333) or an ASGI application."""
+    found: list[PythonAppObject] = []
+    for node in _top_level_statements(module.tree):
+        if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef):
+            names = " ".join(argument.arg.lstrip("_") for argument in node.args.args)
+            if signature := re.fullmatch(
+                r"(?P<wsgi>\w+ start_response|environ start\w*|environ respond)|scope \w+ send", names
+            ):
+                found.append(PythonAppObject(node.name, "wsgi" if signature["wsgi"] else "asgi", node.lineno))
     return found
 
 
