@@ -46,7 +46,7 @@ class BuildActivities:
         lines: deque[str] = deque(maxlen=MAX_BUILD_LOG_LINES)
         async with auto_heartbeat(), self._slots, self._saving_log(request, lines):
             try:
-                resolved = await self._resolve_build_args(request)
+                resolved = await self._resolve_secrets(request)
                 result = await self._builder.build(await self._add_project(resolved), lines.append)
                 fault_injection.crash_if_fault_armed("image.built")
             except IarnetError as error:
@@ -63,13 +63,21 @@ class BuildActivities:
         scope = compute_hash(project) if len(await self._store.projects.list_projects()) > 1 else ""
         return request.model_copy(update={"project": project, "cache_scope": scope})
 
-    async def _resolve_build_args(self, request: BuildRequest) -> BuildRequest:
-        """Substitute secret variables. The image keeps the name that was derived from their references."""
+    async def _resolve_secrets(self, request: BuildRequest) -> BuildRequest:
+        """Add the values of secrets. The image keeps the name that was derived from their references."""
         args = {
             name: await resolve_secret_references(self._secrets.get, request.app, value)
             for name, value in request.build.args.items()
         }
-        return request.model_copy(update={"build": request.build.model_copy(update={"args": args})})
+        values = {
+            each.name: await self._secrets.get(each.secret)
+            if each.secret
+            else await resolve_secret_references(self._secrets.get, request.app, each.value or "")
+            for each in request.build.secrets
+            if each.is_set
+        }
+        build = request.build.model_copy(update={"args": args})
+        return request.model_copy(update={"build": build, "secret_values": values})
 
     @asynccontextmanager
     async def _saving_log(self, request: BuildRequest, lines: deque[str]) -> AsyncIterator[None]:

@@ -32,6 +32,7 @@ from iarnet.models.source import SourceSnapshot
 from iarnet.models.variables import get_analysis_variables
 from iarnet.models.workflow_io import ChangeRequest
 from iarnet.planning.autoscaled_replicas import keep_autoscaled_replicas, with_replicas
+from iarnet.planning.build_inputs import bind_build_inputs, describe_build_inputs, list_explicit_variables
 from iarnet.planning.dependency_graph import dependency_closure, topological_order
 from iarnet.planning.desired_state import (
     check_has_components,
@@ -39,7 +40,6 @@ from iarnet.planning.desired_state import (
     find_promoted_image_app,
     scope_component_to_app,
     validate_component,
-    with_build_args,
 )
 from iarnet.planning.environment_addresses import without_fixed_host_ports
 from iarnet.planning.inheritance import remove_unmatched_overrides
@@ -225,6 +225,7 @@ class RevisionResolver:
         deployed = {c.name for c in revision.components} - revision.skipped_components.keys()
         revision, is_new = await self._assign_number(await self._with_secret_versions(revision, deployed))
         notes += await self._list_analysis_notes(app, revision) if request.revision is None else ()
+        notes += await self._describe_build_inputs(app, revision)
         notes += await self._describe_replaced_edits(running, revision)
         notes += tuple(await self._pinner.describe_moved_tags(revision)) if request.revision is None else ()
         builds = await self._build_requests(app, revision)
@@ -300,6 +301,18 @@ class RevisionResolver:
         _, analysis = await self._load_analysis(app, revision.commit, revision.settings)
         warnings = replace_rewrite_warnings(analysis.warnings, revision.components)
         return tuple(_format_note(warning) for warning in warnings if warning.code in PLAN_NOTE_WARNINGS)
+
+    async def _describe_build_inputs(self, app: App, revision: Revision) -> tuple[str, ...]:
+        source, analysis = await self._load_analysis(app, revision.commit, revision.settings)
+        components = [c for c in revision.components if c.name not in revision.skipped_components]
+        dockerfiles = await self._read_dockerfiles(app, source, components)
+        return tuple(
+            note
+            for c in components
+            for note in describe_build_inputs(
+                c, dockerfiles.get(c.name, ""), list_explicit_variables(c, analysis, revision.settings)
+            )
+        )
 
     async def _describe_replaced_edits(self, running: Revision | None, new: Revision) -> tuple[str, ...]:
         """Warn if upstream code replaces edits that were saved on the node."""
@@ -378,6 +391,19 @@ class RevisionResolver:
             versions[component.name] = {name: current[name] or "" for name in sorted(component.secret_names)}
         return revision.model_copy(update={"secret_versions": versions})
 
+    async def _with_build_secret_versions(self, component: Component, kept: Revision | None) -> Component:
+        """Record the current version of each build secret, unless the revision `kept` has the same secrets."""
+        if not (component.build and component.build.secrets):
+            return component
+        old = kept.get_component(component.name) if kept else None
+        if old and old.build and old.build.secrets == component.build.secrets:
+            versions = old.build.secret_versions
+        else:
+            stored = {each.name: each.secret for each in component.build.secrets if each.secret}
+            versions = {name: await self._secrets.get_version(secret) or "" for name, secret in stored.items()}
+        build = component.build.model_copy(update={"secret_versions": versions})
+        return component.model_copy(update={"build": build})
+
     async def _assign_number(self, revision: Revision) -> tuple[Revision, bool]:
         """Return the revision with its number, and whether it is new. If nothing changed, reuse the latest one."""
         latest = await self._latest_stored(revision.app)
@@ -434,7 +460,13 @@ class RevisionResolver:
         overridden = self._override_analysis(
             analysis.model_copy(update={"components": components}), applied, app.name
         )
-        components = tuple(map(with_build_args, overridden.components))
+        dockerfiles = await self._read_dockerfiles(app, source, overridden.components)
+        components = tuple(
+            bind_build_inputs(c, dockerfiles.get(c.name, ""), list_explicit_variables(c, analysis, applied))
+            for c in overridden.components
+        )
+        kept = None if prepare else previous
+        components = tuple([await self._with_build_secret_versions(c, kept) for c in components])
         if await self._store.environments.find(app.name):
             components = tuple(without_fixed_host_ports(c, overrides) for c in components)
         request, nonce = (prepare.request, _get_nonce(prepare)) if prepare else (None, "")
@@ -475,6 +507,17 @@ class RevisionResolver:
         tree = await self._sources.tree(app.name, source.tree)
         return tree.subtree(source.git.subdir) if source.git.subdir else tree
 
+    async def _read_dockerfiles(
+        self, app: App, source: SourceSnapshot, components: Sequence[Component]
+    ) -> dict[str, str]:
+        """Return the Dockerfile of each component that is built. A missing one is empty; its build reports it."""
+        builds = {c.name: c.build for c in components if c.build}
+        texts = {name: build.dockerfile_inline for name, build in builds.items() if build.dockerfile_inline}
+        if paths := {name: build.dockerfile_path for name, build in builds.items() if name not in texts}:
+            tree = await self._tree(app, source)
+            texts |= {name: (tree.read(path) or b"").decode(errors="replace") for name, path in paths.items()}
+        return texts
+
     async def _image_names(self, app: App, source: SourceSnapshot, components: Sequence[Component]) -> dict[str, str]:
         """Return each component's image name. The tree is read only for builds, because that spawns Git."""
         images = {c.name: c.image or "" for c in components}
@@ -503,7 +546,8 @@ class RevisionResolver:
         bound = (variable.secret for each in revision.bindings for variable in each.binding.env if variable.secret)
         user_provided = {*revision.settings.secrets.values(), *bound}
         referenced = {name for component in revision.components for name in component.secret_names}
-        for name in sorted(referenced & user_provided):
+        built_with = {each.secret for c in revision.components for each in c.build_secrets if each.secret}
+        for name in sorted((referenced & user_provided) | built_with):
             await self._secrets.get(name)
         missing = [name for name in sorted(referenced - user_provided) if not await self._secrets.get_version(name)]
         for name in missing:
@@ -537,6 +581,7 @@ def _select_required_variables(request: ChangeRequest, components: Sequence[Comp
     """Return the request with only the overrides that give a value to a required variable or to a file."""
     required = {f"{c.name}.env.{env.name}" for c in components for env in c.env if env.required}
     required |= {f"{c.name}.file.{file.name}" for c in components for file in c.files}
+    required |= {f"{c.name}.build.{each.name}" for c in components for each in c.build_secrets}
 
     def select(values: Mapping[str, str]) -> dict[str, str]:
         return {key: value for key, value in values.items() if value and key in required}

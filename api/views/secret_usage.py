@@ -52,6 +52,7 @@ def _app_references(app: App, revision: Revision | None, secret: str) -> Iterato
     for component in revision.components if revision else ():
         keys |= {f"{component.name}.env.{one.name}" for one in component.env if one.secret == secret}
         keys |= {f"{component.name}.file.{one.name}" for one in component.files if one.secret == secret}
+        keys |= {f"{component.name}.build.{one.name}" for one in component.build_secrets if one.secret == secret}
     for key in sorted(keys):
         user, _, name = key.split(".", 2)
         yield f"/{user} as {name}"

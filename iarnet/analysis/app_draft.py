@@ -115,7 +115,9 @@ class ComponentDraft:
     def set_dockerfile(self, text: str) -> None:
         """Build the image from this Dockerfile text instead of the current Dockerfile."""
         if self.build:
-            self.facts["build"] = self.build.model_copy(update={"dockerfile": None, "dockerfile_inline": text})
+            is_custom = self.build.is_custom or self.build.dockerfile is not None
+            changed = {"dockerfile": None, "dockerfile_inline": text, "is_custom": is_custom}
+            self.facts["build"] = self.build.model_copy(update=changed)
 
     def add_build_step(self, step: str) -> None:
         """Add an instruction to the generated Dockerfile at a point where it still runs as root."""

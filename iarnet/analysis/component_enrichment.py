@@ -172,6 +172,7 @@ def _enrich_from_source(
     dockerfile_of: dict[str, str],
 ) -> None:
     draft.root = draft.root or draft.facts.get("context") or "."
+    requested = draft.build
     _select_dockerfile(files, draft, dockerfile_of)
     build = draft.build
     started = _declared_command(draft)
@@ -239,6 +240,9 @@ def _enrich_from_source(
             component=draft.name,
             hint="Add a Dockerfile to that directory, or set an image for the component.",
         )
+    if requested:  # a generated Dockerfile may have replaced the declared one
+        inputs = {"args": requested.args, "secrets": requested.secrets}
+        draft.facts["build"] = draft.facts["build"].model_copy(update=inputs)
     if added := draft.facts.pop("bind_mounts", ()):
         draft.facts["build"] = draft.facts["build"].model_copy(update={"overlay": added})
     _apply_start_command(draft)
@@ -365,8 +369,8 @@ def _select_dockerfile(files: RepoFiles, draft: ComponentDraft, dockerfile_of: d
         return
     if build and build.dockerfile_inline:
         return
-    if build:
-        draft.facts.pop("build")
+    draft.facts.pop("build", None)
+    if build and build.dockerfile:
         draft.warn("no-dockerfile", f"{draft.name}: {build.dockerfile} does not exist. Using a generated Dockerfile.")
         return
     path = dockerfile_of.get(draft.root or ".")

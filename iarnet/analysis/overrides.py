@@ -42,6 +42,7 @@ from iarnet.errors import InvalidComponent, InvalidInput
 from iarnet.models.analysis import Analysis, AnalysisWarning, Evidence
 from iarnet.models.app import AppOverrides
 from iarnet.models.component import (
+    BuildSpec,
     CircuitBreakerLimits,
     Component,
     ComponentKind,
@@ -103,7 +104,7 @@ def apply_overrides(analysis: Analysis, overrides: AppOverrides, app: str = "") 
             setting = value.removesuffix("/tcp") if key in observed else value
             components[name] = _apply_override(components[name], field, setting, key)
         detector = "startup" if key in observed else "user"
-        visible_value = "" if ".env." in key else value
+        visible_value = "" if ".env." in key or ".build." in key else value
         evidence.append(Evidence(fact=key, value=visible_value, file="overrides", detector=detector))
     for original in analysis.components:
         warnings += _reconcile_port(components, original, analysis, overrides.values)
@@ -114,8 +115,10 @@ def apply_overrides(analysis: Analysis, overrides: AppOverrides, app: str = "") 
         elif field.startswith("env."):
             variable = EnvVar(name=_env_name(field, key), value="{secret}", secret=secret)
             components[name] = _with_env(components[name], variable)
+        elif field.startswith("build.") and not field.startswith("build.args."):
+            components[name] = _with_build_input(components[name], field, key, secret=secret)
         else:
-            hint = f"Only {name}.env.NAME and {name}.file.NAME can be set from a secret."
+            hint = f"Only {name}.env.NAME, {name}.file.NAME and {name}.build.NAME can be set from a secret."
             raise InvalidInput(f"{key} cannot be set from a secret.", where=key, hint=hint)
         evidence.append(Evidence(fact=key, value=f"secret {secret}", file="overrides", detector="user"))
     final = apply_rollout_overrides([*map(apply_rewrite_setting, components.values())], overrides.values)
@@ -139,7 +142,7 @@ def validate_override_values(values: Mapping[str, str]) -> None:
     names |= {key.rpartition(".")[2] for key in values if key.partition(".")[2].startswith("needs.")}
     names |= {"any" for key in values if key.startswith(APP_ROLLOUT_PREFIX)}
     server: dict[str, Any] = {"kind": "web", "ports": (Port(port=80),), "health": HealthCheck(type="http")}
-    placeholders = tuple(Component(name=name, image="any", **server) for name in names)
+    placeholders = tuple(Component(name=name, build=BuildSpec(), **server) for name in names)
     overrides = AppOverrides(values={key: value for key, value in values.items() if value})
     apply_overrides(Analysis(tree="", components=placeholders), overrides)
 
@@ -202,11 +205,11 @@ def _parse_key(key: str, components: dict[str, Component]) -> tuple[str, str]:
     if name not in components:
         raise InvalidInput(f"Component {name!r} does not exist.", where=key, hint=did_you_mean(name, components))
     known = (*_FIELD_SETTERS, *(f"{group}.{part}" for group, parts in _GROUPS.items() for part in parts))
-    if field not in known and not field.startswith(("env.", "schedules.", "file.")):
+    if field not in known and not field.startswith(("env.", "build.", "schedules.", "file.")):
         raise InvalidInput(
             f"Unknown component field {field!r}.",
             where=key,
-            hint=did_you_mean(field, [*known, *GRAPH_FIELDS, "env.NAME"]),
+            hint=did_you_mean(field, [*known, *GRAPH_FIELDS, "env.NAME", "build.args.NAME"]),
         )
     return name, field
 
@@ -217,6 +220,8 @@ def _apply_override(component: Component, field: str, value: str, key: str) -> C
             return _with_env(component, EnvVar(name=_env_name(field, key), value=value))
         if field.startswith("file."):
             raise ValueError("File content must be a secret. Store it as a secret and reference it with --secret.")
+        if field.startswith("build."):
+            return _with_build_input(component, field, key, value=value)
         if field.startswith("rollout."):
             return component  # applied last, together with those of the application
         if field.startswith("health."):
@@ -259,6 +264,22 @@ def _env_name(field: str, key: str) -> str:
 def _with_env(component: Component, variable: EnvVar) -> Component:
     env = {known.name: known for known in component.env} | {variable.name: variable}
     return _update(component, env=tuple(env[name] for name in sorted(env)))
+
+
+def _with_build_input(component: Component, field: str, key: str, *, value: str = "", secret: str = "") -> Component:
+    """Return the component with a build argument (`build.args.NAME`) or a build secret (`build.NAME`)."""
+    build, name = component.build, field.removeprefix("build.")
+    if not secret and not name.startswith("args."):
+        hint = f"Use `--set {component.name}.build.args.NAME=VALUE`, or `--secret {key}=NAME` for a build secret."
+        raise InvalidInput(f"Unknown component field {field!r}.", where=key, hint=hint)
+    if build is None:
+        hint = f"Remove it with an empty value, and set {component.name}.env.NAME for the running container."
+        raise InvalidInput(f"{key} has no effect: {component.name} runs a prebuilt image.", where=key, hint=hint)
+    name = _env_name(f"env.{name.removeprefix('args.')}", key)
+    if not secret:
+        return _update(component, build=build.model_copy(update={"args": build.args | {name: value}}))
+    secrets = {each.name: each for each in (*build.secrets, EnvVar(name=name, secret=secret))}
+    return _update(component, build=build.model_copy(update={"secrets": tuple(secrets[n] for n in sorted(secrets))}))
 
 
 def _with_file(component: Component, file: str, secret: str, key: str) -> Component:

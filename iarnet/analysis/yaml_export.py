@@ -102,10 +102,11 @@ def _export_source(component: Component) -> dict[str, Any]:
     build = component.build
     if build is None:
         return {"image": component.image}
+    inputs = _drop_empty({"args": build.args, "secrets": [each.name for each in build.secrets]})
     if build.dockerfile is None:
-        return {"root": component.root}
+        return {"root": component.root, "build": inputs}
     dockerfile = posixpath.relpath(f"/{build.dockerfile}", f"/{build.context}")
-    details = {"context": build.context, "dockerfile": dockerfile, "target": build.target, "args": build.args}
+    details = {"context": build.context, "dockerfile": dockerfile, "target": build.target, **inputs}
     return {"root": component.root, "build": _drop_empty(details)}
 
 

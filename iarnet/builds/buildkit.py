@@ -12,6 +12,7 @@ from typing import IO, Any
 import docker
 from docker import auth
 
+from iarnet.builds.secret_session import serve_build_secrets
 from iarnet.docker_engine.client import EngineAddress, connect_docker_engine
 from iarnet.docker_engine.raw_requests import open_engine_stream, read_json_messages
 from iarnet.docker_engine.stream import BlockingStream
@@ -30,6 +31,7 @@ async def run_build(
     tag: str,
     dockerfile: str,
     build_args: Mapping[str, str] | None = None,
+    secrets: Mapping[str, str] | None = None,
     labels: Mapping[str, str] | None = None,
     target: str | None = None,
     network_mode: str | None = None,
@@ -38,7 +40,7 @@ async def run_build(
     """Build an image from a tar context on an engine. Cancelling the call aborts the build.
 
     `on_message` runs on the event loop for each progress message, at most 100 messages behind the reader. A failed
-    build step is reported as a message, not as an exception.
+    build step is reported as a message, not as an exception. `secrets` holds the values of secret mounts by their ID.
 
     Raises:
         ProviderUnavailable: The engine is unreachable, or the connection was lost.
@@ -60,12 +62,14 @@ async def run_build(
         # Another machine's engine gets a credential only for the registry from which it pulls.
         headers = {"Content-Type": "application/tar", **(_registry_headers() if isinstance(address, str) else {})}
         body = _read_context(context, aborted)
+        query = params | {"session": session_id}
         return open_engine_stream(
-            client, "POST", "/build", read_json_messages, strict=True, params=params, headers=headers, data=body
+            client, "POST", "/build", read_json_messages, strict=True, params=query, headers=headers, data=body
         )
 
     async with (
         connect_docker_engine(address) as engine,
+        serve_build_secrets(engine, secrets or {}) as session_id,
         aclosing(engine.stream(start, max_buffered=_MAX_BUFFERED_MESSAGES)) as messages,
     ):
         try:

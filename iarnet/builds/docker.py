@@ -48,6 +48,7 @@ from iarnet.docker_engine.registries import (
 )
 from iarnet.errors import BuildFailed, Conflict, IarnetError, ImageUnavailable, ProviderError, ProviderUnavailable
 from iarnet.models.component import BuildSpec
+from iarnet.models.hashing import compute_hash
 from iarnet.models.image import BuildRequest, BuildResult
 from iarnet.models.image_pin import ImagePin
 from iarnet.models.project import DEFAULT_PROJECT
@@ -333,10 +334,12 @@ class DockerBuilder:
         labels = {APP_LABEL: request.app} | ({BUILDER_LABEL: self._owner} if self._owner else {})
         if request.build.overlay:
             labels[BASE_LABEL] = overlay_base_image(request.build)
+        mounts = _name_secret_mounts(request, self._namespace)
         return {
             "tag": self._get_tag(request.image),
             "dockerfile": CONTEXT_DOCKERFILE,
             "build_args": args,
+            "secrets": {mount: request.secret_values[name] for name, mount in mounts.items()},
             "target": request.build.target,
             "network_mode": self._network,
             "labels": labels,
@@ -353,6 +356,7 @@ class DockerBuilder:
         options = DockerfileOptions(
             where=dockerfile_location(request),
             args=self._args | request.build.args,
+            secrets=_name_secret_mounts(request, self._namespace),
             base_images=self._base_images,
             frontends=self._frontends,
             preamble=DockerfileStagePreamble(_CA_FILE, _CA_TARGET, _CA_VARIABLES) if self._ca_bundle else None,
@@ -392,6 +396,20 @@ class DockerBuilder:
     async def _inspect(self, image: str) -> dict[str, Any] | None:
         async with connect_docker_engine(self._address) as engine:
             return await engine.inspect_image(image)
+
+
+def _name_secret_mounts(request: BuildRequest, namespace: ImageNamespace | None) -> dict[str, str]:
+    """Return the mount ID of each secret.
+
+    A step's cache key has the ID but not the value. The ID therefore changes with the secret's version, and differs
+    between applications, so that none gets a step that ran with another's secret.
+    """
+    owner = (namespace.name if namespace else "", request.project, request.app)
+    return {
+        each.name: compute_hash(owner, each, request.build.secret_versions.get(each.name))
+        for each in request.build.secrets
+        if each.name in request.secret_values
+    }
 
 
 def _belongs_to_app(existing: dict[str, Any], request: BuildRequest) -> bool:

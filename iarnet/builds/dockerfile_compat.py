@@ -5,6 +5,9 @@ that holds the node's download (decision 0082).
 
 Engines from before 2023 support neither `--link`, which is only an optimization and is dropped, nor heredocs, so a
 `RUN` with a heredoc becomes an ordinary `RUN`. The engine reports anything else that it doesn't support.
+
+They also lack the `env` option of secret mounts, so the step's shell exports the variable from a mounted file. The
+same happens for a secret that has the name of an `ARG` (decision 0235).
 """
 
 import csv
@@ -26,6 +29,7 @@ from iarnet.builds.dockerfile_syntax import (
 )
 from iarnet.errors import BuildFailed
 from iarnet.models.image import is_locally_built
+from iarnet.runtime.dockerfile_inputs import SHELL_VARIABLE, parse_secret_mount
 from iarnet.runtime.dockerfile_parser import parse_dockerfile
 from iarnet.sources.base import RemoteSource
 
@@ -35,8 +39,8 @@ if TYPE_CHECKING:
 FRONTEND_ARG = "BUILDKIT_SYNTAX"
 """The build argument that overrides the `syntax` directive."""
 
-# Builds get no secrets, so optional secret and SSH mounts are dropped.
-_DROPPED_FLAG = re.compile(r"--link(?:=\w+)?|--mount=(?!.*\brequired\b).*\btype=(?:secret|ssh)\b.*")
+# Builds get no SSH agent, so optional SSH mounts are dropped.
+_DROPPED_FLAG = re.compile(r"--link(?:=\w+)?|--mount=(?!.*\brequired\b).*\btype=ssh\b.*")
 _START_INTERVAL = re.compile(r"--start-interval=\S+\s*")
 _STANDARD_FRONTENDS = ("docker/dockerfile", "docker/dockerfile-upstream")
 _STABLE_FRONTEND = re.compile(r"docker/dockerfile(?::1[.\d]{0,9}|:latest)?(?:@sha256:[0-9a-f]{64})?")
@@ -107,6 +111,7 @@ class DockerfileOptions:
     Attributes:
         where: The Dockerfile's location, for errors.
         args: Build arguments.
+        secrets: The mount ID, in letters and digits, of each secret that the build has, by the secret's name.
         base_images: Base image overrides; see `override_base_image`.
         frontends: Allowed frontend images besides Docker's own. A name without a tag allows every tag.
         preamble: Inserted at the start of each stage.
@@ -118,6 +123,7 @@ class DockerfileOptions:
 
     where: str
     args: Mapping[str, str] = field(default_factory=dict)
+    secrets: Mapping[str, str] = field(default_factory=dict)
     base_images: Mapping[str, str] = field(default_factory=dict)
     frontends: Collection[str] = ()
     preamble: DockerfileStagePreamble | None = None
@@ -202,10 +208,14 @@ def _select_frontend(image: str, options: DockerfileOptions) -> str:
 
 @dataclass
 class _Stage:
-    """A stage's `ONBUILD` instructions, and its variables, which serve only to expand `ADD` sources."""
+    """A stage's `ONBUILD` instructions, the secrets that it declares with `ARG`, and its variables.
+
+    The variables serve only to expand `ADD` sources.
+    """
 
     env: dict[str, str]
     args: dict[str, str] = field(default_factory=dict)
+    secrets: set[str] = field(default_factory=set)
     triggers: list[str] = field(default_factory=list)
 
 
@@ -236,8 +246,7 @@ class _Adapter:
         keyword, self._where = command.cmd.upper(), f"{self._options.where}:{command.start_line}"
         try:
             if keyword == "RUN" and _is_shell_heredoc(command):
-                script = ("/bin/sh", "-c", command.heredocs[0].content)
-                return format_instruction(keyword, self._flags(command), script, as_json=True)
+                return self._run(command, ("/bin/sh", "-c", command.heredocs[0].content), as_json=True)
             text = self._rewrite(keyword, command)
             if any(line.rstrip().endswith(self._escape) for line in text.split("\n")):
                 raise ValueError("it ends with the escape character")
@@ -262,7 +271,9 @@ class _Adapter:
                 return self._start_stage(command)
             case "ADD":
                 return self._add(command)
-            case "COPY" | "RUN":
+            case "RUN":
+                return self._run(command, command.value, as_json=command.json)
+            case "COPY":
                 return format_instruction(keyword, self._flags(command), command.value, as_json=command.json)
             case "HEALTHCHECK":
                 return _START_INTERVAL.sub("", line)
@@ -278,9 +289,42 @@ class _Adapter:
                 self._stage.triggers.append(trigger)
         return line
 
+    def _run(self, command: "Command", words: Sequence[str], *, as_json: bool) -> str:
+        """Return a `RUN` instruction with the secrets that it mounts or that its stage declares."""
+        secrets, flags = self._options.secrets, []
+        variables = {name: name for name in sorted(self._stage.secrets)} if self._stage else {}
+        for flag in self._flags(command):
+            if (mount := parse_secret_mount(flag)) is None:
+                flags.append(flag)
+                continue
+            name, variable = mount["id"], mount.pop("env", "")
+            if name not in secrets:
+                # A stage that the target does not need may require a secret, so only the engine can refuse it.
+                is_required = mount.get("required", "false").lower() not in ("false", "f", "0")
+                flags += [_format_mount(mount)] if is_required else []
+                continue
+            if variable:
+                variables[variable] = name
+            if "target" in mount or not variable:
+                target = mount.get("target", f"/run/secrets/{name}")
+                flags.append(_format_mount(mount | {"id": secrets[name], "target": target, "required": "true"}))
+        if not all(map(SHELL_VARIABLE.fullmatch, variables)):
+            raise ValueError("the `env` option of a secret mount is not a variable name")
+        exports = ""
+        for variable, name in variables.items():
+            # The command has only a checked name and a path. The value is never part of it.
+            path = f"/run/secrets/.env-{variable}"
+            flags.append(f"--mount=type=secret,id={secrets[name]},target={path},mode=0444,required=true")
+            exports += f'export {variable}="$(cat {path})"; '
+        if exports:
+            words = ("/bin/sh", "-c", f'{exports}exec "$@"', "sh", *words) if as_json else (exports.strip(), *words)
+        return format_instruction("RUN", flags, words, as_json=as_json)
+
     def _declare(self, words: tuple[str, ...]) -> None:
         for name, has_default, default in (word.partition("=") for word in words):
             self._declared.add(name)
+            if self._stage and name in self._options.secrets and SHELL_VARIABLE.fullmatch(name):
+                self._stage.secrets.add(name)
             values = self._stage.args if self._stage else self._global_args
             if name in self._options.args:
                 values[name] = self._options.args[name]
@@ -302,7 +346,7 @@ class _Adapter:
             )
         parent = self._stages.get(name.lower())
         if parent:
-            self._stage = _Stage(dict(parent.env), dict(parent.args))
+            self._stage = _Stage(dict(parent.env), dict(parent.args), set(parent.secrets))
             self._triggers += parent.triggers
         else:
             image = self._use_image(name, platform)
@@ -420,6 +464,12 @@ def _replace_image_in_flag(flag: str, stages: Collection[str], replace: Callable
     csv.writer(row, lineterminator="").writerow(
         key + equals + (resolve(text) if key.strip().lower() == "from" else text) for key, equals, text in fields
     )
+    return f"--mount={row.getvalue()}"
+
+
+def _format_mount(options: Mapping[str, str]) -> str:
+    row = io.StringIO()
+    csv.writer(row, lineterminator="").writerow(f"{key}={value}" for key, value in options.items())
     return f"--mount={row.getvalue()}"
 
 

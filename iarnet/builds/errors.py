@@ -16,7 +16,15 @@ _HINTS = (
         r"^(COPY|ADD) failed|not found in build context|no source files|compute cache key|calculate checksum",
         "The file is not in the build context, or .dockerignore excludes it.",
     ),
-    (r"no active sessions", "Build secrets are not supported. Pass the value as a build argument."),
+    (
+        r"no active sessions|secret \S+ not found|no SSH key|no ssh handler",
+        "The step requires a secret that is not set. Set it with `--secret COMPONENT.build.ID=NAME`. SSH mounts are "
+        "not supported; mount the key as a secret.",
+    ),
+    (
+        r"\bE40[13]\b|\b401 (?:Unauthorized|Client Error)|Failed to replace env in config",
+        "The step lacks a credential. Pass it as a build secret with `--secret COMPONENT.build.VARIABLE=NAME`.",
+    ),
     (r"[Nn]o space left on device", "Free disk space on the engine's host, for example with `docker system prune`."),
     (
         r"\bcode: 137|[Oo]ut of memory|heap limit",

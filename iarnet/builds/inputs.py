@@ -53,7 +53,7 @@ async def split_overlay_build(
     )
     return (
         request.model_copy(update={"build": plain, "image": base}),
-        request.model_copy(update={"build": create_file_overlay_build(base, request.build)}),
+        request.model_copy(update={"build": create_file_overlay_build(base, request.build), "secret_values": {}}),
     )
 
 
@@ -61,7 +61,7 @@ def _read_dockerfile(tree: SourceTree, request: BuildRequest) -> tuple[str, list
     """Return the Dockerfile and the ignore patterns. `NAME.dockerignore` takes precedence over the context's file."""
     root = tree.subtree(request.subdir) if request.subdir else tree
     build = request.build
-    path = build.dockerfile or posixpath.join(build.context, "Dockerfile")
+    path = build.dockerfile_path
     text = build.dockerfile_inline if build.dockerfile_inline is not None else _read_text(root, path)
     if text is None:
         raise BuildFailed(

@@ -23,7 +23,8 @@ from iarnet.sources.base import SourceStore
 class PeerBuilder:
     """An `ImageBuilder` that uses a peer's provider, and the source of the images that it has built.
 
-    The peer sees the source, the build arguments and the credentials for pushes. See `DockerBuilder` for the fields.
+    The peer sees the source, the build arguments and secrets, and the credentials for pushes. See `DockerBuilder`
+    for the fields.
     """
 
     peer: PeerBuilds

@@ -22,6 +22,7 @@ _SET_HELP = (
     "bandwidth, working_dir, capabilities, drain_timeout, stop_grace_period, session_affinity, pull_policy, restart, "
     "rewrite_source; health.type, .path, .service, .port, .command, .interval, .timeout, .start_period, "
     ".retries, .startup_only; limits.connections, .pending, .requests, .retries; ejection.after, .for, .percent; "
+    "build.args.NAME; "
     "schedules.NAME.cron, .command, .timezone, .overlap, .timeout; "
     "rollout.strategy, .steps, .header, .cookie, .preview, .approval, .min_requests, .max_error_increase, "
     ".max_latency_ratio, .interval, .timeout, .keep; "
@@ -44,7 +45,8 @@ SecretOption = Annotated[
     typer.Option(
         "--secret",
         metavar="KEY=NAME",
-        help="Set COMPONENT.env.NAME or COMPONENT.file.NAME from a stored secret. Repeatable.",
+        help="Set COMPONENT.env.NAME, COMPONENT.file.NAME or the build secret COMPONENT.build.NAME from a stored "
+        "secret. Repeatable.",
     ),
 ]
 ComponentsOption = Annotated[

@@ -1,5 +1,6 @@
 """Components: the units of deployment that analysis detects and a revision records."""
 
+import posixpath
 from typing import Annotated, Literal, Self
 
 from pydantic import Field, StringConstraints, model_validator
@@ -144,6 +145,11 @@ class EnvVar(Value):
     secret: str | None = None
     required: bool = False
 
+    @property
+    def is_set(self) -> bool:
+        """Whether it has a value or a secret."""
+        return self.value is not None or self.secret is not None
+
 
 class Volume(Value):
     """A named directory that outlives its instances.
@@ -191,18 +197,30 @@ class ImageVolumes(Value):
 class BuildSpec(Value):
     """How to build a component's image from the repository directory `context`.
 
-    `dockerfile` is the path of a Dockerfile in the repository; `dockerfile_inline` is the text of a generated one.
+    `dockerfile` is the path of a Dockerfile in the repository; `dockerfile_inline` is the text of a generated one,
+    or with `is_custom`, of one that the repository provides, possibly with changes.
     `overlay` lists pairs of a repository path and an image path to copy on top of the built image. Directories are
     merged with existing content. Planning sets `nonce` to give the image a new name when a rebuild is requested.
+
+    `secrets` are mounted into the steps that use them, and are not stored in the image. Planning records the version
+    of each stored one in `secret_versions`, by the name in the build, so that a new value gives a new image.
     """
 
     context: str = "."
     dockerfile: str | None = None
     dockerfile_inline: str | None = None
+    is_custom: bool = Field(default=False, exclude_if=lambda is_custom: not is_custom)
     target: str | None = None
     args: dict[str, str] = {}
+    secrets: tuple[EnvVar, ...] = Field(default=(), exclude_if=lambda secrets: not secrets)
     overlay: tuple[tuple[str, str], ...] = ()
     nonce: str = Field(default="", exclude_if=lambda nonce: not nonce)
+    secret_versions: dict[str, str] = Field(default={}, exclude_if=lambda versions: not versions)
+
+    @property
+    def dockerfile_path(self) -> str:
+        """The path of the Dockerfile in the repository, which applies unless `dockerfile_inline` is set."""
+        return posixpath.normpath(self.dockerfile or posixpath.join(self.context, "Dockerfile"))
 
 
 _PlacementText = Annotated[str, StringConstraints(pattern=r"^[^\x00-\x1f\x7f]+$", max_length=255)]
@@ -308,6 +326,11 @@ class Component(Value):
         """The stored secrets that its environment variables and files refer to."""
         names = (*(variable.secret for variable in self.env), *(file.secret for file in self.files))
         return frozenset(name for name in names if name)
+
+    @property
+    def build_secrets(self) -> tuple[EnvVar, ...]:
+        """The secrets of its build. Its instances do not receive them."""
+        return self.build.secrets if self.build else ()
 
     @property
     def port(self) -> Port | None:

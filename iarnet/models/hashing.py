@@ -35,7 +35,10 @@ HASHED_FIELDS: Mapping[str, tuple[str, ...]] = {
     "SharedMount": ("resource", "key", "path", "read_only"),
     "DeviceNeeds": ("gpu_models", "gpu_memory_bytes", "counts"),
     "VmOptions": ("cloud_init", "boot_timeout_s"),
-    "BuildSpec": ("context", "dockerfile", "dockerfile_inline", "target", "args", "overlay", "nonce"),
+    "BuildSpec": (
+        *("context", "dockerfile", "dockerfile_inline", "target", "args", "overlay", "nonce"),
+        *("secrets", "secret_versions"),
+    ),
     "ContainerOptions": (
         *("network", "hostname", "domain", "extra_hosts", "dns", "dns_search", "dns_options", "init", "tty", "stdin"),
         *("stop_signal", "stop_grace_period_s", "read_only", "tmpfs", "shm_bytes", "pids", "ulimits", "sysctls"),

@@ -44,7 +44,8 @@ class BuildRequest(Value):
 
     It is built once for each of `architectures`, or for that of any engine if there are none. `project` and
     `cache_scope` are set when the build starts. Builds share cached steps only if they have the same scope.
-    `pull` pulls the base images again, and `no_cache` runs every step.
+    `pull` pulls the base images again, and `no_cache` runs every step. `secret_values` is filled inside the
+    activity that builds, so it is empty in every plan and workflow history.
     """
 
     app: AppName
@@ -58,6 +59,7 @@ class BuildRequest(Value):
     cache_scope: str = Field(default="", pattern=r"^([0-9a-f]{16})?$")
     pull: bool = False
     no_cache: bool = False
+    secret_values: dict[str, str] = Field(default={}, repr=False, exclude_if=lambda values: not values)
 
 
 class PeerBuildRequest(Value):

@@ -6,14 +6,13 @@ from typing import TypeVar
 from iarnet.errors import InvalidComponent, MissingVariable, NothingToRun
 from iarnet.models.analysis import RequiredVariable
 from iarnet.models.app import Revision
-from iarnet.models.component import BROWSER_ENV_PREFIXES, UNPRIVILEGED_CAPABILITIES, Component, EnvVar
+from iarnet.models.component import UNPRIVILEGED_CAPABILITIES, Component, EnvVar
 from iarnet.models.container import ContainerFile, is_ipv4_address
 from iarnet.models.edge import Edge
 from iarnet.models.image import find_image_app, is_locally_built
 from iarnet.models.instance import InstanceSpec, PortBinding
 from iarnet.models.rollout_strategy import RolloutStrategy
 from iarnet.models.traffic import HTTP_PROTOCOLS
-from iarnet.models.variables import SECRET_REFERENCE
 from iarnet.planning.public_urls import rewrite_public_urls
 from iarnet.planning.workload_bounds import clamp_health_check, clamp_ulimits
 from iarnet.secrets.base import app_secret_prefix
@@ -30,30 +29,9 @@ def scope_component_to_app(app: str, component: Component, edges: Sequence[Edge]
     env = tuple(_qualify_secret(app, env) for env in component.env)
     files = tuple(_qualify_secret(app, file) for file in component.files)
     kind = "job" if awaited else component.kind
-    return component.model_copy(update={"env": env, "files": files, "kind": kind})
-
-
-def with_build_args(component: Component) -> Component:
-    """Pass the environment variables that the build needs as build arguments.
-
-    These are the variables embedded in front-end assets and those that the generated Dockerfile declares with `ARG`.
-    Explicitly declared build arguments take precedence.
-    """
-    plain = {
-        env.name: env.value
-        for env in component.env
-        if env.value is not None and env.secret is None and not SECRET_REFERENCE.search(env.value)
-    }
-    dockerfile = (component.build and component.build.dockerfile_inline) or ""
-    build_args = {
-        name: value
-        for name, value in plain.items()
-        if name.startswith(BROWSER_ENV_PREFIXES) or f"\nARG {name}=" in dockerfile
-    }
-    if component.build is None or not build_args:
-        return component
-    build = component.build.model_copy(update={"args": build_args | component.build.args})
-    return component.model_copy(update={"build": build})
+    secrets = tuple(_qualify_secret(app, secret) for secret in component.build_secrets)
+    build = component.build and component.build.model_copy(update={"secrets": secrets})
+    return component.model_copy(update={"env": env, "files": files, "kind": kind, "build": build})
 
 
 def check_required_variables(app: str, missing: Sequence[RequiredVariable]) -> None:
@@ -81,7 +59,7 @@ def validate_component(app: str, component: Component) -> None:
     """Reject a component that cannot or must not run.
 
     Raises:
-        MissingVariable: A required environment variable or file has no value.
+        MissingVariable: A required environment variable, build secret or file has no value.
         InvalidComponent: It names a locally built image, its replicas conflict with its volumes or `singleton`, or
             its rollout strategy is invalid.
     """
@@ -93,6 +71,14 @@ def validate_component(app: str, component: Component) -> None:
             component=component.name,
             where=f"{component.name}.env.{missing[0]}",
             hint=f"Run `iarnet deploy {app} {flags}`, or use --secret with the name of a secret.",
+        )
+    if missing := [each.name for each in component.build_secrets if each.required and not each.is_set]:
+        flags = " ".join(f"--secret {component.name}.build.{name}=NAME" for name in missing)
+        raise MissingVariable(
+            f"{component.name} requires build secrets that are not set: {', '.join(missing)}.",
+            component=component.name,
+            where=f"{component.name}.build.{missing[0]}",
+            hint=f"Store each with `iarnet secrets set NAME`, and run `iarnet deploy {app} {flags}`.",
         )
     empty_file = next((file for file in component.files if file.value is None and file.secret is None), None)
     if empty_file:

@@ -11,7 +11,7 @@ from iarnet.models.variables import ALL_COMPONENTS, is_variable_secret, variable
 # These say how a component runs. Its image, size, location, privileges and release strategy are the parent's own.
 _INHERITED_FIELDS = frozenset(
     {
-        *("env", "file", "add", "needs", "kind", "command", "entrypoint", "port", "publish", "health"),
+        *("env", "file", "build", "add", "needs", "kind", "command", "entrypoint", "port", "publish", "health"),
         *("cpu", "memory", "singleton", "user", "working_dir", "drain_timeout", "stop_grace_period", "restart"),
         "rewrite_source",
     }

@@ -73,4 +73,7 @@ def _describe_mismatch(component: Component, build: BuildSpec, source: Revision)
         return f"its last deployment skipped {component.name}"
     if names := sorted({name for name, _ in build.args.items() ^ other.build.args.items()}):
         return f"the image of {component.name} contains other values of {', '.join(names)}"
-    return "" if build == other.build else f"it builds {component.name} differently"
+    # Each environment has its own secrets, and the image contains none of them.
+    ignored = {"secrets", "secret_versions"}
+    is_same = build.model_dump(exclude=ignored) == other.build.model_dump(exclude=ignored)
+    return "" if is_same else f"it builds {component.name} differently"

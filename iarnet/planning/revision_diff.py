@@ -85,6 +85,14 @@ def _list_component_settings(revision: Revision, component: Component) -> Iterat
         },
         "depends_on": {e.to: f"{e.type}, {e.condition}" for e in revision.edges if e.from_ == component.name},
     }
+    if build := component.build:
+        fields["build"].pop("secret_versions", None)
+        fields["build"]["secrets"] = {
+            each.name: _Setting(
+                json.dumps([each.value, each.secret, build.secret_versions.get(each.name)]), secret=True
+            )
+            for each in build.secrets
+        }
     if component.command and component.command[-1] == component.start_command:
         del fields["command"]  # it only wraps `start_command` in a shell
     return _flatten(fields)

@@ -64,7 +64,7 @@ class CodeAnalysisResponse(_message.Message):
 class Component(_message.Message):
     __slots__ = ("id", "name", "type", "language", "framework", "requirements", "root", "image", "build", "entrypoint", "command", "start_command", "ports", "env", "health", "limits", "ejection", "volumes", "replicas", "user", "capabilities", "working_dir", "aliases", "files", "container", "singleton", "placement", "session_affinity", "schedules", "rollout", "pull_policy", "rewrites", "rewrite_source")
     class Build(_message.Message):
-        __slots__ = ("context", "dockerfile", "dockerfile_inline", "target", "args", "overlay")
+        __slots__ = ("context", "dockerfile", "dockerfile_inline", "target", "args", "overlay", "secrets", "is_custom")
         class ArgsEntry(_message.Message):
             __slots__ = ("key", "value")
             KEY_FIELD_NUMBER: _ClassVar[int]
@@ -78,13 +78,17 @@ class Component(_message.Message):
         TARGET_FIELD_NUMBER: _ClassVar[int]
         ARGS_FIELD_NUMBER: _ClassVar[int]
         OVERLAY_FIELD_NUMBER: _ClassVar[int]
+        SECRETS_FIELD_NUMBER: _ClassVar[int]
+        IS_CUSTOM_FIELD_NUMBER: _ClassVar[int]
         context: str
         dockerfile: str
         dockerfile_inline: str
         target: str
         args: _containers.ScalarMap[str, str]
         overlay: _containers.RepeatedCompositeFieldContainer[_struct_pb2.ListValue]
-        def __init__(self, context: _Optional[str] = ..., dockerfile: _Optional[str] = ..., dockerfile_inline: _Optional[str] = ..., target: _Optional[str] = ..., args: _Optional[_Mapping[str, str]] = ..., overlay: _Optional[_Iterable[_Union[_struct_pb2.ListValue, _Mapping]]] = ...) -> None: ...
+        secrets: _containers.RepeatedCompositeFieldContainer[Component.Variable]
+        is_custom: bool
+        def __init__(self, context: _Optional[str] = ..., dockerfile: _Optional[str] = ..., dockerfile_inline: _Optional[str] = ..., target: _Optional[str] = ..., args: _Optional[_Mapping[str, str]] = ..., overlay: _Optional[_Iterable[_Union[_struct_pb2.ListValue, _Mapping]]] = ..., secrets: _Optional[_Iterable[_Union[Component.Variable, _Mapping]]] = ..., is_custom: _Optional[bool] = ...) -> None: ...
     class Port(_message.Message):
         __slots__ = ("port", "protocol", "publish", "host_port", "host_ip")
         PORT_FIELD_NUMBER: _ClassVar[int]

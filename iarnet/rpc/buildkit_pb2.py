@@ -24,7 +24,7 @@ _sym_db = _symbol_database.Default()
 
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x19iarnet/rpc/buildkit.proto\x12\x0fiarnet.buildkit\"U\n\x06Status\x12\'\n\x08vertexes\x18\x01 \x03(\x0b\x32\x15.iarnet.buildkit.Step\x12\"\n\x04logs\x18\x03 \x03(\x0b\x32\x14.iarnet.buildkit.Log\"e\n\x04Step\x12\x0e\n\x06\x64igest\x18\x01 \x01(\t\x12\x0c\n\x04name\x18\x03 \x01(\t\x12\x0e\n\x06\x63\x61\x63hed\x18\x04 \x01(\x08\x12\x14\n\x07started\x18\x05 \x01(\x0cH\x00\x88\x01\x01\x12\r\n\x05\x65rror\x18\x07 \x01(\tB\n\n\x08_started\"\"\n\x03Log\x12\x0e\n\x06vertex\x18\x01 \x01(\t\x12\x0b\n\x03msg\x18\x04 \x01(\x0c\x62\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x19iarnet/rpc/buildkit.proto\x12\x0fiarnet.buildkit\"U\n\x06Status\x12\'\n\x08vertexes\x18\x01 \x03(\x0b\x32\x15.iarnet.buildkit.Step\x12\"\n\x04logs\x18\x03 \x03(\x0b\x32\x14.iarnet.buildkit.Log\"e\n\x04Step\x12\x0e\n\x06\x64igest\x18\x01 \x01(\t\x12\x0c\n\x04name\x18\x03 \x01(\t\x12\x0e\n\x06\x63\x61\x63hed\x18\x04 \x01(\x08\x12\x14\n\x07started\x18\x05 \x01(\x0cH\x00\x88\x01\x01\x12\r\n\x05\x65rror\x18\x07 \x01(\tB\n\n\x08_started\"\"\n\x03Log\x12\x0e\n\x06vertex\x18\x01 \x01(\t\x12\x0b\n\x03msg\x18\x04 \x01(\x0c\"\x1e\n\x10GetSecretRequest\x12\n\n\x02id\x18\x01 \x01(\t\"!\n\x11GetSecretResponse\x12\x0c\n\x04\x64\x61ta\x18\x01 \x01(\x0c\x62\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -37,4 +37,8 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_STEP']._serialized_end=234
   _globals['_LOG']._serialized_start=236
   _globals['_LOG']._serialized_end=270
+  _globals['_GETSECRETREQUEST']._serialized_start=272
+  _globals['_GETSECRETREQUEST']._serialized_end=302
+  _globals['_GETSECRETRESPONSE']._serialized_start=304
+  _globals['_GETSECRETRESPONSE']._serialized_end=337
 # @@protoc_insertion_point(module_scope)

@@ -35,3 +35,15 @@ class Log(_message.Message):
     vertex: str
     msg: bytes
     def __init__(self, vertex: _Optional[str] = ..., msg: _Optional[bytes] = ...) -> None: ...
+
+class GetSecretRequest(_message.Message):
+    __slots__ = ("id",)
+    ID_FIELD_NUMBER: _ClassVar[int]
+    id: str
+    def __init__(self, id: _Optional[str] = ...) -> None: ...
+
+class GetSecretResponse(_message.Message):
+    __slots__ = ("data",)
+    DATA_FIELD_NUMBER: _ClassVar[int]
+    data: bytes
+    def __init__(self, data: _Optional[bytes] = ...) -> None: ...

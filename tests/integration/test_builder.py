@@ -190,7 +190,7 @@ async def test_failed_step_is_reported_with_its_output(shop: BuildFixture) -> No
     [
         ("COPY nothing /x", "build context"),
         ("RUN no-such-program", "base image"),
-        ("RUN --mount=type=secret,id=x,required=true true", "build argument"),
+        ("RUN --mount=type=secret,id=x,required=true true", "--secret COMPONENT.build.ID=NAME"),
     ],
 )
 async def test_failure_has_matching_hint(shop: BuildFixture, text: str, hint: str) -> None:

@@ -22,7 +22,7 @@ from iarnet.builds.peer import PeerBuilder
 from iarnet.builds.pool import BuilderPool
 from iarnet.config.settings import Settings
 from iarnet.errors import BuildFailed, Forbidden, ImageUnavailable, InsufficientCapacity, InvalidInput, InvalidUrl
-from iarnet.models.component import BuildSpec
+from iarnet.models.component import BuildSpec, EnvVar
 from iarnet.models.image import BuildRequest, PeerBuildRequest
 from iarnet.models.provider import ProviderInfo
 from iarnet.models.registry import RegistryCredential
@@ -160,6 +160,14 @@ async def test_builds_with_a_log_and_an_overlay_and_exports_under_the_borrowers_
     with pytest.raises(BuildFailed, match="failed at step") as raised:
         await network.build(ann, f"FROM {BASE}\nRUN echo the-reason && false\n")
     assert "the-reason" in raised.value.log
+
+
+async def test_mounts_a_secret_and_shares_no_step_between_borrowers(network: Network) -> None:
+    dockerfile = f"FROM {BASE}\nRUN --mount=type=secret,id=key wc -c < /run/secrets/key > /length\n"
+    request = await network.request(dockerfile, secrets=(EnvVar(name="key", secret="shop/key"),))
+    for builder, value in zip(await network.start(), ("one", "another"), strict=True):
+        result = await builder.build(request.model_copy(update={"secret_values": {"key": value}}), lambda _: None)
+        assert network.shop.run(result.digest, "cat", "/length").strip() == str(len(value))
 
 
 async def test_downloads_on_the_owner_and_redacts_on_the_borrower(network: Network) -> None:

@@ -64,13 +64,13 @@ class IarnetYamlReader:
             if to_component_name(name) != name:
                 hint = f"Use lowercase letters, digits and dashes, for example {to_component_name(name)}."
                 raise node.error(f"{name[:60]!r} is not a valid component name.", hint)
-            declaration.components.append(_component(name, node))
+            declaration.components.append(_component(files, name, node))
             _add_rollout(declaration.components[-1], top.get("rollout"), node.mapping(name).get("rollout"))
             _add_edges(declaration, name, node, components)
         return declaration
 
 
-def _component(name: str, node: YamlNode) -> DeclaredComponent:
+def _component(files: RepoFiles, name: str, node: YamlNode) -> DeclaredComponent:
     spec = _strict_mapping(node, COMPONENT_KEYS, f"Component {name}")
     declared = DeclaredComponent(name)
     declared.evidence.append(FieldEvidence("component", name, node.path, node.line))
@@ -83,17 +83,18 @@ def _component(name: str, node: YamlNode) -> DeclaredComponent:
                 FieldEvidence(target, compose.summarize_for_evidence(spec[key]), node.path, spec[key].line)
             )
     declared.root = declared.facts.pop("root", None)
-    _add_build(declared, spec)
+    _add_build(files, declared, spec)
     env = (*declared.facts.pop("env", ()), *declared.facts.pop("secrets", ()))
     if env:
         declared.facts["env"] = env
+        declared.evidence += [FieldEvidence(f"env.{each.name}", "", node.path, node.line) for each in env]
     _add_publish(declared, spec)
     _add_shutdown_times(declared, spec)
     _add_bandwidth(declared, spec)
     return declared
 
 
-def _add_build(declared: DeclaredComponent, spec: dict[str, YamlNode]) -> None:
+def _add_build(files: RepoFiles, declared: DeclaredComponent, spec: dict[str, YamlNode]) -> None:
     """Apply `build` and `dockerfile`. `root` is the build context unless `build` sets another."""
     node = spec.get("build") or spec.get("dockerfile")
     if node is None:
@@ -111,13 +112,19 @@ def _add_build(declared: DeclaredComponent, spec: dict[str, YamlNode]) -> None:
         return
     path = _path(dockerfile, context) if dockerfile else posixpath.normpath(posixpath.join(context, "Dockerfile"))
     args = compose.parse_environment(details["args"], {}) if "args" in details else {}
+    names = (
+        {_env_name(i, i.text("secrets")) for i in details["secrets"].items("secrets")} if "secrets" in details else ()
+    )
+    is_generated = not (dockerfile or "target" in details or files.exists(path))
     declared.facts["build"] = BuildSpec(
         context=context,
-        dockerfile=path,
+        dockerfile=None if is_generated else path,
+        secrets=tuple(EnvVar(name=name, required=True) for name in sorted(names)),
         target=details["target"].text("target") if "target" in details else None,
         args={name: arg.value or "" for name, arg in args.items()},
     )
-    declared.evidence.append(FieldEvidence("build", path, node.path, node.line))
+    if not is_generated:
+        declared.evidence.append(FieldEvidence("build", path, node.path, node.line))
 
 
 def _add_publish(declared: DeclaredComponent, spec: dict[str, YamlNode]) -> None:
@@ -470,7 +477,7 @@ _FIELDS: dict[str, tuple[str, Callable[[YamlNode], Any]]] = {
 }
 _SHUTDOWN_KEYS = ("drain_timeout", "stop_grace_period")
 COMPONENT_KEYS = (*_FIELDS, *_SHUTDOWN_KEYS, "build", "dockerfile", "publish", "needs", "rollout")
-BUILD_KEYS = ("context", "dockerfile", "target", "args")
+BUILD_KEYS = ("context", "dockerfile", "target", "args", "secrets")
 HEALTH_KEYS = (
     *("type", "path", "service", "port", "command"),
     *("interval", "timeout", "start_period", "retries", "startup_only"),

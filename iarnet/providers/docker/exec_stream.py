@@ -5,20 +5,16 @@ Protocol: https://docs.docker.com/reference/api/engine/version/v1.41/#tag/Exec (
 
 import asyncio
 import json
-import ssl
 import struct
 from collections.abc import Sequence
 from contextlib import suppress
 
 from iarnet.docker_engine.client import DockerEngineClient
-from iarnet.docker_engine.connection import KEEPALIVE_OPTIONS, DockerEngineConnection
-from iarnet.docker_engine.errors import unreachable_error
-from iarnet.errors import ProviderError
+from iarnet.docker_engine.upgrades import open_upgraded_connection
 
 _HEADER = struct.Struct(">B3xL")
 STDOUT_STREAM_ID = 1
 _READ_BYTES = 1 << 16
-_OPEN_TIMEOUT_S = 10.0
 _FLUSH_POLL_S = 0.01
 _STDERR_TAIL_CHARS = 500
 
@@ -112,54 +108,12 @@ async def open_exec_stream(
     """
     created = await engine.query(lambda c: c.exec_create(container, list(command), stdin=stdin, tty=tty))
     version = await engine.query(lambda c: str(c.api_version))
-    try:
-        async with asyncio.timeout(_OPEN_TIMEOUT_S):
-            reader, writer = await _connect(engine.connection)
-            socket_transport = writer.transport
-            try:
-                await _start_tls(writer, engine.connection)
-                await _upgrade_connection(reader, writer, f"/v{version}/exec/{created['Id']}/start", tty=tty)
-            except BaseException:
-                writer.close()
-                raise
-    except (OSError, asyncio.IncompleteReadError, TimeoutError) as error:
-        raise unreachable_error(str(error) or "no response", engine.connection.url) from error
-    return ExecStream(created["Id"], reader, writer, socket_transport, tty=tty)
-
-
-async def _connect(connection: DockerEngineConnection) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
-    if path := await asyncio.to_thread(connection.socket_path):
-        return await asyncio.open_unix_connection(path)
-    reader, writer = await asyncio.open_connection(connection.host, connection.port)
-    for option in KEEPALIVE_OPTIONS:
-        writer.get_extra_info("socket").setsockopt(*option)
-    return reader, writer
-
-
-async def _start_tls(writer: asyncio.StreamWriter, connection: DockerEngineConnection) -> None:
-    if connection.tls:
-        await writer.start_tls(await asyncio.to_thread(_tls_context, connection), server_hostname=connection.host)
-
-
-def _tls_context(connection: DockerEngineConnection) -> ssl.SSLContext:
-    assert connection.tls
-    context = ssl.create_default_context(cafile=str(connection.tls.ca))
-    context.load_cert_chain(connection.tls.cert, connection.tls.key)
-    return context
-
-
-async def _upgrade_connection(
-    reader: asyncio.StreamReader, writer: asyncio.StreamWriter, path: str, *, tty: bool
-) -> None:
-    body = json.dumps({"Detach": False, "Tty": tty}).encode()
-    head = (
-        f"POST {path} HTTP/1.1\r\nHost: docker\r\nConnection: Upgrade\r\nUpgrade: tcp\r\n"
-        f"Content-Type: application/json\r\nContent-Length: {len(body)}\r\n\r\n"
+    reader, writer, socket_transport = await open_upgraded_connection(
+        engine.connection,
+        f"/v{version}/exec/{created['Id']}/start",
+        ("Upgrade: tcp", "Content-Type: application/json"),
+        body=json.dumps({"Detach": False, "Tty": tty}).encode(),
+        name="exec",
+        hint="Run `docker exec` on the engine's host for details.",
     )
-    writer.write(head.encode() + body)
-    response = (await reader.readuntil(b"\r\n\r\n")).decode(errors="replace")
-    if response.split(maxsplit=2)[1] != "101":
-        raise ProviderError(
-            f"The Docker engine rejected the exec request: {response.partition(chr(13))[0]}",
-            hint="Run `docker exec` on the engine's host for details.",
-        )
+    return ExecStream(created["Id"], reader, writer, socket_transport, tty=tty)

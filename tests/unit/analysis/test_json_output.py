@@ -33,7 +33,11 @@ MODELS: dict[str, type[BaseModel]] = {
     "evidence": Evidence,
     "warning": AnalysisWarning,
 }
-SET_BY_PLANNING = {"volume": {"key"}, "build": {"nonce"}, "component": {"image_volumes", "image_pin"}}
+SET_BY_PLANNING = {
+    "volume": {"key"},
+    "build": {"nonce", "secret_versions"},
+    "component": {"image_volumes", "image_pin"},
+}
 """Fields that only a revision has. An analysis must not choose which data a component mounts."""
 
 

@@ -28,6 +28,7 @@ MODELS = (
     Volume,
 )
 NOT_HASHED = {
+    BuildSpec: {"is_custom"},
     InstanceSpec: {
         "name",
         "owner",
@@ -39,7 +40,7 @@ NOT_HASHED = {
         "devices",
         "project",
         "image_app",
-    }
+    },
 }
 SPEC = InstanceSpec(
     name="iarnet-shop-web-r1-0",

@@ -9,11 +9,11 @@ from iarnet.models.app import Revision
 from iarnet.models.component import UNPRIVILEGED_CAPABILITIES, Component, HealthCheck
 from iarnet.models.container import ContainerFile, ContainerOptions, Ulimit
 from iarnet.models.instance import InstanceSpec
+from iarnet.planning.build_inputs import bind_build_inputs
 from iarnet.planning.desired_state import (
     build_instance_specs,
     scope_component_to_app,
     validate_component,
-    with_build_args,
 )
 from iarnet.planning.workload_bounds import describe_clamped_values
 from iarnet.providers.container_inputs import rewrite_fixed_addresses
@@ -82,17 +82,16 @@ def test_browser_variables_become_build_args() -> None:
         {"name": "KEY", "value": "b"},
     )
     built = web(image=None, build={"args": {"VITE_NAME": "declared"}}, env=env)
-    build = with_build_args(built).build
+    build = bind_build_inputs(built, "FROM a").build
     assert build is not None
     assert build.args == {"VITE_API_URL": "/api", "VITE_NAME": "declared"}
-    assert with_build_args(web(env=env)) == web(env=env)
+    assert bind_build_inputs(web(env=env), "") == web(env=env)
 
 
 def test_declared_build_arg_gets_variable_value() -> None:
     env = ({"name": "SHOP_API_KEY", "value": "given"}, {"name": "SITE", "value": "a"})
-    build = with_build_args(
-        web(image=None, build={"dockerfile_inline": "FROM a\nARG SHOP_API_KEY=1\nRUN a\n"}, env=env)
-    ).build
+    dockerfile = "FROM a\nARG SHOP_API_KEY=1\nRUN a\n"
+    build = bind_build_inputs(web(image=None, build={"dockerfile_inline": dockerfile}, env=env), dockerfile).build
     assert build
     assert build.args == {"SHOP_API_KEY": "given"}
 

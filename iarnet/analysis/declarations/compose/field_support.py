@@ -203,7 +203,7 @@ SERVICE_FIELD_SUPPORT: Mapping[str, ComposeFieldSupport] = {
     **_with_same_note(
         "supported",
         "an input of the image build",
-        "build.context build.dockerfile build.dockerfile_inline build.args build.target",
+        "build.context build.dockerfile build.dockerfile_inline build.args build.secrets build.target",
     ),
     **_with_same_note(
         "no-effect",
@@ -216,7 +216,7 @@ SERVICE_FIELD_SUPPORT: Mapping[str, ComposeFieldSupport] = {
     **_with_same_note(
         "not-supported",
         "the engine's builder does not provide this feature",
-        "build.secrets build.ssh build.additional_contexts build.extra_hosts",
+        "build.ssh build.additional_contexts build.extra_hosts",
     ),
     "deploy.replicas": ComposeFieldSupport("supported", "the number of replicas"),
     "deploy.mode": ComposeFieldSupport("supported", "`replicated-job` runs the service as a job"),

@@ -15,7 +15,7 @@ from iarnet.analysis.declarations.compose.container_options import parse_tmpfs
 from iarnet.analysis.declarations.quantities import parse_memory_bytes
 from iarnet.analysis.declarations.yaml_tree import YamlNode
 from iarnet.analysis.env_examples import ENV_EXAMPLE_SUFFIXES
-from iarnet.models.component import Volume
+from iarnet.models.component import EnvVar, Volume
 from iarnet.models.container import MAX_FILE_BYTES, ContainerFile
 
 _GIT_PLACEHOLDERS = frozenset({".gitkeep", ".gitignore", ".keep", ".gitattributes"})
@@ -181,6 +181,18 @@ def parse_file_mounts(
             )
         except ValidationError as error:
             raise item.error(f"{section}.{source[:60]}: {error.errors()[0]['msg']}.") from error
+
+
+def parse_build_secrets(
+    files: RepoFiles, node: YamlNode, defined: Mapping[str, YamlNode], variables: Mapping[str, str]
+) -> Iterator[EnvVar]:
+    """Yield the secrets of `build.secrets`. Each is named by its `target`, which is its ID in the Dockerfile."""
+    for file in parse_file_mounts(files, node, "secrets", defined, variables):
+        try:
+            yield EnvVar(name=posixpath.basename(file.path), value=file.value)
+        except ValidationError as error:
+            hint = "Use a `target` that starts with a letter and has only letters, digits and `_.-`."
+            raise node.error(f"{posixpath.basename(file.path)[:60]!r} is not a valid secret ID.", hint) from error
 
 
 def _content(files: RepoFiles, node: YamlNode, variables: Mapping[str, str]) -> str | None:

@@ -19,6 +19,7 @@ from iarnet.analysis.declarations.compose.field_support import (
 from iarnet.analysis.declarations.compose.file_selection import find_selected_compose_files
 from iarnet.analysis.declarations.compose.mounts import (
     ServiceMounts,
+    parse_build_secrets,
     parse_file_mounts,
     to_repository_path,
     translate_compose_mounts,
@@ -362,6 +363,9 @@ class _ProjectTranslator:
             )
             self._warn("generated-build", message, spec["build"], "info")
             return
+        if isinstance(spec["build"].value, dict) and (node := spec["build"].mapping("build").get("secrets")):
+            secrets = parse_build_secrets(self.files, node, self.project["secrets"], self.variables)
+            build = build.model_copy(update={"secrets": tuple(secrets)})
         declared.root = build.context
         self._set_fact(declared, "build", spec["build"], build)
 

@@ -113,9 +113,8 @@ def parse_compose_build(node: YamlNode, variables: Mapping[str, str]) -> BuildSp
         else {}
     )
     if "dockerfile_inline" in spec:
-        return BuildSpec(
-            context=context, dockerfile_inline=spec["dockerfile_inline"].text("dockerfile_inline"), args=args
-        )
+        text = spec["dockerfile_inline"].text("dockerfile_inline")
+        return BuildSpec(context=context, dockerfile_inline=text, is_custom=True, args=args)
     name = spec["dockerfile"].text("build.dockerfile") if "dockerfile" in spec else "Dockerfile"
     path = _join(context, name)
     if path is None:
