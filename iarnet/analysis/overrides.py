@@ -273,7 +273,7 @@ def _with_build_input(component: Component, field: str, key: str, *, value: str 
         hint = f"Use `--set {component.name}.build.args.NAME=VALUE`, or `--secret {key}=NAME` for a build secret."
         raise InvalidInput(f"Unknown component field {field!r}.", where=key, hint=hint)
     if build is None:
-        hint = f"Remove it with an empty value, and set {component.name}.env.NAME for the running container."
+        hint = f"Remove it with `--set {key}=`, and set {component.name}.env.NAME for the running container."
         raise InvalidInput(f"{key} has no effect: {component.name} runs a prebuilt image.", where=key, hint=hint)
     name = _env_name(f"env.{name.removeprefix('args.')}", key)
     if not secret:

@@ -44,7 +44,7 @@ def test_settings_reach_the_dockerfile(running: NodeProcess, repositories: Path,
     assert httpx.get(running.address(app)).text == "token_length=0 site=Shop url=https://shop.example.org\n"
 
     assert "not found" in running.cli("deploy", app, "--secret", "web.build.NPM_TOKEN=case/absent").err
-    running.ok("deploy", app, "--secret", "web.build.NPM_TOKEN=case/token", "--secret", "web.env.NPM_TOKEN=")
+    running.ok("deploy", app, "--secret", "web.build.NPM_TOKEN=case/token", "--set", "web.env.NPM_TOKEN=")
     assert httpx.get(running.address(app)).text == "token_length=8 site=Shop url=https://shop.example.org\n"
     assert "printed ***" in running.api("GET", f"/api/v1/apps/{app}/components/web/build-log").text
     assert find_secrets(read_image(running, engine, app), [TOKEN]) == []
