@@ -289,7 +289,7 @@ class PlanningActivities:
         )
         if request.revision is None and not prepare.compensation:  # only then can the change be planned again
             modes = await self._revisions.select_port_discovery(revision, snapshot.previous)
-            operations = add_port_discovery(operations, modes)
+            operations = tuple(add_port_discovery(operations, modes))
         rollout_notes = rollouts.draft(revision, operations, kept, self._clock())
         kept += staging.kept
         if isinstance(self._images, ImageAccess) and not prepare.compensation:

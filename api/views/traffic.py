@@ -152,7 +152,7 @@ def _endpoint_view(endpoint: Endpoint, services: Iterable[Service], load: Endpoi
     key = (endpoint.app, endpoint.component, endpoint.provider_id)
     own = [s for s in services if (s.app, s.component, s.provider_id) == key]
     return EndpointView(
-        **endpoint.model_dump(exclude={"undeclared_ports"}),
+        **endpoint.model_dump(exclude={"declared_ports", "undeclared_ports"}),
         ports=tuple(EndpointPort(port=s.port, protocol=s.protocol) for s in own),
         health=_health(load),
         external=endpoint.instance.startswith(EXTERNAL_ENDPOINT_PREFIX),

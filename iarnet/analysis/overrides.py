@@ -142,7 +142,11 @@ def validate_override_values(values: Mapping[str, str]) -> None:
     names |= {key.rpartition(".")[2] for key in values if key.partition(".")[2].startswith("needs.")}
     names |= {"any" for key in values if key.startswith(APP_ROLLOUT_PREFIX)}
     server: dict[str, Any] = {"kind": "web", "ports": (Port(port=80),), "health": HealthCheck(type="http")}
-    placeholders = tuple(Component(name=name, build=BuildSpec(), **server) for name in names)
+    built = {key.partition(".")[0] for key in values if key.partition(".")[2].startswith("build.")}
+    placeholders = (
+        *(Component(name=name, build=BuildSpec(), **server) for name in names & built),
+        *(Component(name=name, image="any", **server) for name in names - built),
+    )
     overrides = AppOverrides(values={key: value for key, value in values.items() if value})
     apply_overrides(Analysis(tree="", components=placeholders), overrides)
 

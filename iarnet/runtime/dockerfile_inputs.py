@@ -32,7 +32,7 @@ class DockerfileInputs:
 
 
 def read_dockerfile_inputs(text: str) -> DockerfileInputs | None:
-    """Return what a Dockerfile reads in any of its stages, or None if it is invalid."""
+    """Return the build inputs of all stages of a Dockerfile, or None if it is invalid."""
     try:
         commands = parse_dockerfile(text.lstrip("\ufeff"))
     except ValueError:

@@ -27,12 +27,12 @@ def test_the_option_in_a_deployment_note_includes_the_directory(running: NodePro
     }
     files = below("shop", project) | below("admin", project)
     files["compose.yaml"] = 'services:\n  shop:\n    build: shop\n    ports: ["3000"]\n'
-    result = running.ok("deploy", repository(repositories / "two", **files).url, "--name", "two")
+    result = running.ok("deploy", repository(repositories / "left-out", **files).url, "--name", "left-out")
     found = re.search(r"To include it, pass (--env) (\S+)", " ".join((result.out + result.err).split()))
     assert found, result
 
-    running.ok("deploy", "two", *found.groups())
-    running.ok("exec", "two", "admin", "node", "--version")
+    running.ok("deploy", "left-out", *found.groups())
+    running.ok("exec", "left-out", "admin", "node", "--version")
 
 
 def test_workspace_package_reaches_its_database(running: NodeProcess, repositories: Path) -> None:

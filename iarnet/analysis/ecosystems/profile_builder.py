@@ -1,5 +1,6 @@
 """Construction of a project profile from a detector's outline of a service; shared by the simpler detectors."""
 
+import re
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
 

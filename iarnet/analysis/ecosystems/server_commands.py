@@ -30,7 +30,7 @@ _MAX_SCRIPT_DEPTH = 4
 
 @dataclass(frozen=True)
 class ServerCommand:
-    """What a start command says about the port.
+    """The port settings of a start command.
 
     Attributes:
         port: A port in the command itself, which no variable changes.

@@ -53,6 +53,7 @@ def _apply_api_proxy(files: RepoFiles, site: ComponentDraft, proxy: ApiProxyConf
     urls = {f"http://localhost:{p}": rf"(?:http|ws)://(?:localhost|127\.0\.0\.1):{p}\b" for p in proxy.ports}
     for url, pattern in (urls | {origin: re.escape(origin) for origin in proxy.origins}).items():
         found = files.grep(f"({pattern})", site.root or ".", _SITE_SUFFIXES, literals=(url.rpartition(":")[2],))
+        places: list[tuple[str, int | None, str]]
         places = [(match.path, match.line, match.groups[0]) for match in islice(found, _MAX_LISTED_LINES)]
         site.rewrites += [
             SourceRewrite(file=file, line=line, old=old, new="<site origin>", reason=reason, step=URL_REWRITES_PATH)

@@ -82,7 +82,7 @@ def test_defaults_match_golden_value() -> None:
         if name not in NOT_HASHED.get(model, ())
     }
     digest = hashlib.sha256(json.dumps(defaults, sort_keys=True).encode()).hexdigest()[:16]
-    assert (HASH_VERSION, digest) == (2, "ac7170e27c778246")
+    assert (HASH_VERSION, digest) == (2, "8b352bd12b06a036")
 
 
 @pytest.mark.parametrize("model", MODELS)

@@ -7842,7 +7842,8 @@ export interface components {
          *
          *     It is built once for each of `architectures`, or for that of any engine if there are none. `project` and
          *     `cache_scope` are set when the build starts. Builds share cached steps only if they have the same scope.
-         *     `pull` pulls the base images again, and `no_cache` runs every step.
+         *     `pull` pulls the base images again, and `no_cache` runs every step. `secret_values` is filled inside the
+         *     activity that builds, so it is empty in every plan and workflow history.
          */
         BuildRequest: {
             /**
@@ -7891,14 +7892,25 @@ export interface components {
              * @default false
              */
             no_cache?: boolean;
+            /**
+             * Secret Values
+             * @default {}
+             */
+            secret_values?: {
+                [key: string]: string;
+            };
         };
         /**
          * BuildSpec
          * @description How to build a component's image from the repository directory `context`.
          *
-         *     `dockerfile` is the path of a Dockerfile in the repository; `dockerfile_inline` is the text of a generated one.
+         *     `dockerfile` is the path of a Dockerfile in the repository; `dockerfile_inline` is the text of a generated one,
+         *     or with `is_custom`, of one that the repository provides, possibly with changes.
          *     `overlay` lists pairs of a repository path and an image path to copy on top of the built image. Directories are
          *     merged with existing content. Planning sets `nonce` to give the image a new name when a rebuild is requested.
+         *
+         *     `secrets` are mounted into the steps that use them, and are not stored in the image. Planning records the version
+         *     of each stored one in `secret_versions`, by the name in the build, so that a new value gives a new image.
          */
         BuildSpec: {
             /**
@@ -7910,6 +7922,11 @@ export interface components {
             dockerfile: string | null;
             /** Dockerfile Inline */
             dockerfile_inline: string | null;
+            /**
+             * Is Custom
+             * @default false
+             */
+            is_custom: boolean;
             /** Target */
             target: string | null;
             /**
@@ -7920,6 +7937,11 @@ export interface components {
                 [key: string]: string;
             };
             /**
+             * Secrets
+             * @default []
+             */
+            secrets: components["schemas"]["EnvVar"][];
+            /**
              * Overlay
              * @default []
              */
@@ -7929,6 +7951,13 @@ export interface components {
              * @default
              */
             nonce: string;
+            /**
+             * Secret Versions
+             * @default {}
+             */
+            secret_versions: {
+                [key: string]: string;
+            };
         };
         /**
          * CaCertificateView
@@ -9642,7 +9671,7 @@ export interface components {
          *
          *     `aliases` are additional host names by which other components reach it. `files` are copied into its container.
          *     A `singleton` never has two instances that run at the same time. Planning sets `image_pin` to what `image` names,
-         *     as often as `pull_policy` asks.
+         *     as often as `pull_policy` asks. `rewrites` lists the changes to its source, which apply if `rewrite_source`.
          */
         Component: {
             /**
@@ -9757,6 +9786,7 @@ export interface components {
              *       "tty": false,
              *       "stdin": false,
              *       "stop_grace_period_s": 10,
+             *       "restart": "always",
              *       "read_only": false,
              *       "tmpfs": {},
              *       "code_volumes": [],
@@ -9777,6 +9807,16 @@ export interface components {
              * @default []
              */
             schedules: components["schemas"]["JobSchedule"][];
+            /**
+             * Rewrites
+             * @default []
+             */
+            rewrites: components["schemas"]["SourceRewrite"][];
+            /**
+             * Rewrite Source
+             * @default true
+             */
+            rewrite_source: boolean;
         };
         /**
          * ComponentEvidence
@@ -10153,7 +10193,8 @@ export interface components {
          *     `bandwidth_bps` limits the bits per second that each instance sends, and separately those that it receives.
          *
          *     Before an instance stops, its in-flight requests get `drain_timeout_s` to finish; None selects the default. It
-         *     then gets the stop signal, and SIGKILL after `stop_grace_period_s`.
+         *     then gets the stop signal, and SIGKILL after `stop_grace_period_s`. With `restart="on-failure"`, an instance that
+         *     exits with code 0 by itself is complete and is not started again.
          */
         ContainerOptions: {
             /**
@@ -10212,6 +10253,12 @@ export interface components {
             stop_grace_period_s: number;
             /** Drain Timeout S */
             drain_timeout_s: number | null;
+            /**
+             * Restart
+             * @default always
+             * @enum {string}
+             */
+            restart: "always" | "on-failure";
             /**
              * Read Only
              * @default false
@@ -11383,6 +11430,7 @@ export interface components {
              *       "tty": false,
              *       "stdin": false,
              *       "stop_grace_period_s": 10,
+             *       "restart": "always",
              *       "read_only": false,
              *       "tmpfs": {},
              *       "code_volumes": [],
@@ -11398,6 +11446,16 @@ export interface components {
              *     }
              */
             container: components["schemas"]["ContainerOptions"];
+            /**
+             * Rewrites
+             * @default []
+             */
+            rewrites: components["schemas"]["SourceRewrite"][];
+            /**
+             * Rewrite Source
+             * @default true
+             */
+            rewrite_source: boolean;
         };
         /**
          * DetectedDag
@@ -12819,7 +12877,8 @@ export interface components {
          * HealthCheck
          * @description Readiness and liveness check of an instance. `retries` consecutive failures make it unhealthy.
          *
-         *     The type `grpc` uses the grpc.health.v1 protocol, for one `service` or for the whole server.
+         *     The type `grpc` uses the grpc.health.v1 protocol, for one `service` or for the whole server. A check that is
+         *     `startup_only` runs until the instance is ready, and a TCP check of the same port replaces it afterward.
          */
         HealthCheck: {
             /**
@@ -12862,6 +12921,11 @@ export interface components {
              * @default 3
              */
             retries: number;
+            /**
+             * Startup Only
+             * @default false
+             */
+            startup_only: boolean;
         };
         /**
          * HelperVolume
@@ -13354,6 +13418,7 @@ export interface components {
              *       "tty": false,
              *       "stdin": false,
              *       "stop_grace_period_s": 10,
+             *       "restart": "always",
              *       "read_only": false,
              *       "tmpfs": {},
              *       "code_volumes": [],
@@ -14588,7 +14653,8 @@ export interface components {
          *       `network_size` instances.
          *     - `deploy` creates or adopts an instance and waits for the condition `until`.
          *     - `ready` waits for an instance that is already deployed. Either withdraws the component's endpoints on the
-         *       unreachable providers in `supersedes` when it admits the instance.
+         *       unreachable providers in `supersedes` when it admits the instance. With `port_discovery`, either first watches
+         *       whether the instance opens a port.
          *     - `commit` is a barrier: everything new is deployed before it, and what it replaces is removed after it.
          *     - `remove` removes an instance. With `hold`, its requests wait for the replacement.
          *     - `release` removes the app's network from a provider, along with the volumes in `volumes`.
@@ -14665,6 +14731,8 @@ export interface components {
              * @default []
              */
             volumes: string[];
+            /** Port Discovery */
+            port_discovery: ("brief" | "full") | null;
             /**
              * After
              * @default []
@@ -19640,6 +19708,38 @@ export interface components {
             base: string;
             /** Pack */
             pack: string;
+        };
+        /**
+         * SourceRewrite
+         * @description One change to a file of the repository. The repository itself is never modified.
+         *
+         *     Attributes:
+         *         file: Path in the repository. A directory stands for the files that are built from it.
+         *         old: The replaced text, or `""` if the file is added.
+         *         reason: The problem that the change solves, as a sentence without a final period.
+         *         step: Text that identifies the lines of `dockerfile_inline` that make the change.
+         *         container_file: The file that makes the change instead of a Dockerfile line.
+         */
+        SourceRewrite: {
+            /** File */
+            file: string;
+            /** Line */
+            line: number | null;
+            /**
+             * Old
+             * @default
+             */
+            old: string;
+            /** New */
+            new: string;
+            /** Reason */
+            reason: string;
+            /**
+             * Step
+             * @default
+             */
+            step: string;
+            container_file: components["schemas"]["ContainerFile"] | null;
         };
         /**
          * SourceSnapshot

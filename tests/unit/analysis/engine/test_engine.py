@@ -110,7 +110,7 @@ def test_a_compose_application() -> None:
     web, api, db = analysis.components
     assert web.ports == (Port(port=3000, publish="prefer", host_port=8080),)
     assert web.build == BuildSpec(context="web", dockerfile="web/Dockerfile")
-    assert (web.kind, web.health) == ("web", HealthCheck(type="http", path="/", port=3000))
+    assert (web.kind, web.health) == ("web", HealthCheck(type="http", path="/", port=3000, startup_only=True))
     assert (api.kind, api.root, api.language, api.port and api.port.publish) == ("api", "api", "python", "no")
     assert env(api) == {"PGHOST": ("db", None), "PGPASSWORD": ("{secret}", "db/password")}
     assert env(db)["POSTGRES_PASSWORD"] == ("{secret}", "db/password")

@@ -57,7 +57,8 @@ def assert_serves(component: Component, port: int, env: Files) -> None:
     assert component.kind in ("web", "api", "static")
     assert component.ports[0].port == port
     assert component.ports[0].publish != "no"
-    assert component.health is not None and component.health.port == port
+    assert component.health is not None
+    assert component.health.port == port
     assert env_of(component) == env
 
 
@@ -184,8 +185,10 @@ def test_generated_image_listens_on_the_declared_port(files: Files, old: str) ->
     declared = files | {"iarnet.yaml": "components:\n  web: {root: ., ports: [9000]}\n"}
     for analysis in (analyze_files(files, {"port": "9000"}), analyze_files(declared)):
         build = analysis.components[0].build
-        assert build is not None and build.dockerfile_inline is not None
-        assert "9000" in build.dockerfile_inline and old not in build.dockerfile_inline
+        assert build is not None
+        assert build.dockerfile_inline is not None
+        assert "9000" in build.dockerfile_inline
+        assert old not in build.dockerfile_inline
 
 
 def test_port_override_that_the_command_ignores_is_reported() -> None:
