@@ -4,6 +4,8 @@ import shutil
 from pathlib import Path
 from typing import ClassVar
 
+from iarnet.sources.git_objects import LFS_DIRECTORY
+
 
 class GitFetchRollback:
     """A context manager around a fetch into `REFS` that restores the repository if the fetch fails."""
@@ -18,7 +20,7 @@ class GitFetchRollback:
 
     def __enter__(self) -> None:
         self._remove_temporary_files()
-        self._packs_before = {path.name for path in self._packs.glob("*")}
+        self._files_before = self._list_files()
         if self._shallow.exists():
             shutil.copyfile(self._shallow, self._shallow_backup)
 
@@ -33,9 +35,11 @@ class GitFetchRollback:
             self._shallow_backup.replace(self._shallow)
         else:
             self._shallow.unlink(missing_ok=True)
-        for path in self._packs.glob("*"):
-            if path.name not in self._packs_before:
-                path.unlink()
+        for path in self._list_files() - self._files_before:
+            path.unlink()
+
+    def _list_files(self) -> set[Path]:
+        return {*self._packs.glob("*"), *(self._repository / LFS_DIRECTORY).glob("*")}
 
     def _remove_temporary_files(self) -> None:
         """Remove temporary refs and files, including those left by a crash."""

@@ -32,6 +32,7 @@ from iarnet.sources.fetch_rollback import GitFetchRollback
 from iarnet.sources.git_env import GitExecutableConfig, build_git_env
 from iarnet.sources.git_errors import classify_local_git_error
 from iarnet.sources.git_objects import GitObjectReader, GitTree
+from iarnet.sources.lfs import LfsPointer, fetch_lfs_content, list_lfs_pointers, prune_lfs_content, read_lfs_url
 from iarnet.sources.refs import candidate_ref_names, find_commit
 from iarnet.sources.remote import GitRemote, GitRemoteConnector, GitUrlPolicy
 from iarnet.sources.reproducible_tar import tar_stream
@@ -126,7 +127,7 @@ class GitSourceStore:
             return await remote.list_branches_and_tags()
 
     async def fetch(self, app: str, git: GitSource, commit: str) -> SourceSnapshot:
-        """Fetch a commit and its submodules unless they are already stored, and return its metadata."""
+        """Fetch a commit, its submodules and LFS content unless they are already stored, and return its metadata."""
         if not is_full_sha(commit):
             raise InvalidInput(f"{commit!r} is not a commit SHA.", hint="Specify all 40 hexadecimal digits.")
         repository = self._repository(app)
@@ -215,7 +216,15 @@ class GitSourceStore:
             # Not `git gc`, which would pack the refs whose files mark commits as fetched.
             await self._git("repack", "-a", "-d", "-n", "-q", "--no-write-bitmap-index", repository=repository)
             await self._git("prune", repository=repository)
+            await asyncio.to_thread(self._prune_lfs_content, repository)
             return len(expired)
+
+    def _prune_lfs_content(self, repository: Path) -> None:
+        objects = self._objects(repository)
+        try:
+            prune_lfs_content(objects)
+        finally:
+            objects.close()
 
     async def _list_expired_commits(self, repository: Path, keep: Collection[str]) -> set[str]:
         expired = await asyncio.to_thread(_list_fetched_commits, repository)
@@ -262,6 +271,22 @@ class GitSourceStore:
             await self._deepen_until_found(repository, remote, ref, commit, watch)
         if await asyncio.to_thread(self._object_type, repository, commit) != "commit":
             raise RefNotFound(f"{commit[:12]} is not a commit.", hint="Specify a branch, tag or commit.")
+        pointers, url = await asyncio.to_thread(self._list_missing_lfs_content, repository, commit)
+        if pointers:
+            await fetch_lfs_content(remote, url, pointers, repository)
+
+    def _list_missing_lfs_content(self, repository: Path, commit: str) -> tuple[list[LfsPointer], str]:
+        """Return the pointers without content, and the LFS server if the commit names one."""
+        tree = self._commit_tree(repository, commit)
+        try:
+            missing = [pointer for pointer in list_lfs_pointers(tree) if pointer.blob not in tree.objects.lfs_blobs]
+            if not missing:
+                return [], ""
+            if sum(pointer.size for pointer in missing) > self._limits.bytes:
+                raise _too_large(self._limits.bytes)
+            return missing, read_lfs_url(tree.objects, commit)
+        finally:
+            tree.close()
 
     async def _deepen_until_found(
         self, repository: Path, remote: GitRemote, ref: str, commit: str, watch: Callable[[], None]
@@ -308,7 +333,8 @@ class GitSourceStore:
     def _check_size(self, repository: Path, commit: str) -> None:
         tree = self._commit_tree(repository, commit)
         try:
-            if sum(item.size for item in tree.list_entries()) > self._limits.bytes:
+            stored = ((tree.objects.find_lfs_content(item.sha), item.size) for item in tree.list_entries())
+            if sum(content.stat().st_size if content else size for content, size in stored) > self._limits.bytes:
                 raise _too_large(self._limits.bytes)
         finally:
             tree.close()

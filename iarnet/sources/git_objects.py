@@ -17,6 +17,9 @@ from iarnet.sources.ls_tree import TreeEntry
 if TYPE_CHECKING:
     from git import Repo
 
+LFS_DIRECTORY = "lfs"
+"""The directory of a bare repository that holds Git LFS content, in files named after the blobs of the pointers."""
+
 _SHA_BYTES = 20
 _TIMEOUT_S = 60.0
 _MAX_LISTING_BYTES = 256 << 20
@@ -35,6 +38,15 @@ class GitObjectReader:
         # GitPython's objects form reference cycles. Without this, its processes would live until the next garbage
         # collection.
         self._finalizer = weakref.finalize(self, self._repo.close)
+
+    @cached_property
+    def lfs_blobs(self) -> frozenset[str]:
+        """The SHAs of the Git LFS pointers whose content is stored."""
+        return frozenset(path.name for path in (self.repository / LFS_DIRECTORY).glob("*"))
+
+    def find_lfs_content(self, sha: str) -> Path | None:
+        """Return the file with the content that a blob points to, or None if it is not a Git LFS pointer."""
+        return self.repository / LFS_DIRECTORY / sha if sha in self.lfs_blobs else None
 
     def object_type(self, sha: str) -> str | None:
         """Return the object type (`commit`, `tree`, `blob` or `tag`), or None if the object is missing."""
@@ -224,7 +236,10 @@ class _GitOutput:
 
 
 class GitTree:
-    """A `SourceTree` backed by a Git tree object. `close` or garbage collection stops its processes."""
+    """A `SourceTree` backed by a Git tree object. `close` or garbage collection stops its processes.
+
+    Files that are stored in Git LFS have their content and its size. Only `list_entries` describes their pointers.
+    """
 
     def __init__(self, objects: GitObjectReader, tree: str, *, limit: int) -> None:
         self.hash = tree
@@ -236,16 +251,25 @@ class GitTree:
 
     def sizes(self, paths: Sequence[str]) -> list[int]:
         """Return the sizes in bytes of the given files."""
-        return self.objects.sizes(self._shas(paths))
+        shas = self._shas(paths)
+        stored = zip(map(self.objects.find_lfs_content, shas), self.objects.sizes(shas), strict=True)
+        return [content.stat().st_size if content else size for content, size in stored]
 
     def read(self, path: str, limit: int = 1_000_000) -> bytes | None:
         """Return the first `limit` bytes of a file, or None if it does not exist."""
         line = self._files.get("/".join(_path_segments(path)))
-        return None if line is None else self.objects.read_prefix(ls_tree.blob_sha(line), limit)
+        if line is None:
+            return None
+        if content := self.objects.find_lfs_content(ls_tree.blob_sha(line)):
+            with content.open("rb") as file:
+                return file.read(limit)
+        return self.objects.read_prefix(ls_tree.blob_sha(line), limit)
 
     def read_all(self, paths: Sequence[str]) -> list[bytes]:
         """Read the given files in one batch."""
-        return self.objects.read_many(self._shas(paths))
+        shas = self._shas(paths)
+        stored = zip(map(self.objects.find_lfs_content, shas), self.objects.read_many(shas), strict=True)
+        return [content.read_bytes() if content else blob for content, blob in stored]
 
     def subtree(self, path: str) -> "GitTree":
         """Return the directory at `path` as a tree that shares this one's processes. Raises `NotFound`."""

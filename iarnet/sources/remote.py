@@ -5,6 +5,7 @@ import contextlib
 import ipaddress
 import os
 import re
+import shlex
 import tempfile
 from collections.abc import AsyncIterator, Callable, Iterator
 from dataclasses import dataclass, field, replace
@@ -80,7 +81,7 @@ class GitRemoteConnector:
 
         Raises `InvalidUrl`, `SourceError`, or `NotFound` if the credential does not exist.
         """
-        parsed = self._parse(url)
+        parsed = self.parse_url(url)
         secret = await self._load_credential(credential) if credential else None
         with contextlib.ExitStack() as stack:
             key = stack.enter_context(_key_file(self.keys, secret)) if secret and parsed.scheme == "ssh" else None
@@ -92,7 +93,7 @@ class GitRemoteConnector:
     def credential_for(self, remote: "GitRemote", url: str) -> str | None:
         """Return the credential of `remote` if `url` has the origin it was given for, else None."""
         access = remote.access
-        return access.credential if self._parse(url).origin == access.origin else None
+        return access.credential if self.parse_url(url).origin == access.origin else None
 
     async def resolve_host(self, url: RepositoryUrl) -> tuple[str, ...]:
         """Resolve and check the URL's host. The result is empty for local paths and proxied URLs."""
@@ -115,7 +116,8 @@ class GitRemoteConnector:
             )
         return addresses
 
-    def _parse(self, url: str) -> RepositoryUrl:
+    def parse_url(self, url: str) -> RepositoryUrl:
+        """Parse a URL and check its scheme against the policy and the parent. Raises `InvalidUrl`."""
         parsed = parse_repository_url(url, allow_file=self.policy.file, allow_http=self.policy.http)
         if self.parent is None:
             return parsed
@@ -218,6 +220,32 @@ class GitRemote:
             lambda url: [*args, "--", url, *specs], repository=repository, watch=watch, allow_missing=True
         )
         return result.returncode == 0
+
+    async def authorize_request(self, origin: str) -> tuple[tuple[str, ...], dict[str, str]]:
+        """Check an HTTP origin that this repository names, such as `https://host:8443`. Raises `InvalidUrl`.
+
+        Returns:
+            The addresses to connect to, which are empty behind a proxy, and the headers with the credential, which
+            are empty unless it was given for that origin.
+        """
+        connector = self.child_connector
+        url = connector.parse_url(f"{origin}/lfs")
+        headers = (value.partition(": ") for _, value in self.access.header if url.origin == self.access.origin)
+        return await connector.resolve_host(url), {name: value for name, _, value in headers}
+
+    async def authenticate_lfs(self) -> bytes:
+        """Ask an SSH server for the URL and the headers of its LFS API, as JSON. Raises `RepositoryNotFound`."""
+        env, url = self._environment(), self.url
+        # SSH passes a command to the server's shell as one string, so its words are quoted.
+        command = shlex.join(["git-lfs-authenticate", url.path, "download"])
+        user = ["-l", url.user] if url.user else []
+        argv = [*shlex.split(env["GIT_SSH_COMMAND"]), "-p", str(url.port), *user, "--", url.host, command]
+        result = await run_process(argv, env=env)
+        if result.returncode:
+            raise RepositoryNotFound(
+                "The server offers no LFS access over SSH.", hint="Use the repository's HTTPS URL."
+            )
+        return result.stdout
 
     async def _run_git(
         self,

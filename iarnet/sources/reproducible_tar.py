@@ -4,6 +4,7 @@ import io
 import posixpath
 import tarfile
 from collections.abc import Generator, Iterable, Iterator
+from pathlib import Path
 
 from iarnet.sources.git_objects import GitObjectReader, GitTree
 from iarnet.sources.ls_tree import TreeEntry
@@ -55,10 +56,18 @@ def _blocks(items: Iterable[TreeEntry], links: dict[str, str], objects: GitObjec
         if item.is_link:
             yield tar_header(item.path, mode=0o777, kind=tarfile.SYMTYPE, link=links[item.path])
             continue
-        yield tar_header(item.path, size=item.size, mode=0o755 if item.executable else 0o644)
-        yield from objects.read_chunks(item)
-        yield tar_padding(item.size)
+        content = objects.find_lfs_content(item.sha)
+        size = content.stat().st_size if content else item.size
+        yield tar_header(item.path, size=size, mode=0o755 if item.executable else 0o644)
+        yield from _read_chunks(content) if content else objects.read_chunks(item)
+        yield tar_padding(size)
     yield TAR_END
+
+
+def _read_chunks(path: Path) -> Iterator[bytes]:
+    with path.open("rb") as file:
+        while chunk := file.read(_CHUNK_BYTES):
+            yield chunk
 
 
 def _new_directories(path: str, known: set[str]) -> list[str]:

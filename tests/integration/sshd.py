@@ -36,10 +36,13 @@ class Sshd:
         self._make_host_key()
         self._start()
 
-    def allow(self, public_key: str) -> None:
+    def allow(self, public_key: str, *, programs: Path | None = None) -> None:
+        """Accept a key. `programs` is a directory to add to the `PATH` of its commands."""
+        path = f'PATH={shlex.quote(str(programs))}:"$PATH"\n' if programs else ""
         script = self._directory / "record.sh"
         script.write_text(
-            f'echo "$SSH_ORIGINAL_COMMAND" >> {shlex.quote(str(self._command_log))}\neval "$SSH_ORIGINAL_COMMAND"\n'
+            f'echo "$SSH_ORIGINAL_COMMAND" >> {shlex.quote(str(self._command_log))}\n'
+            f'{path}eval "$SSH_ORIGINAL_COMMAND"\n'
         )
         with (self._directory / "authorized_keys").open("a") as file:
             file.write(f'command="sh {script}" {public_key}')

@@ -895,9 +895,8 @@ async def test_the_machines_git_configuration_is_not_read(
     tree.close()
 
 
-@contextmanager
-def _serve_tls(git_server: GitHttpServer, ca_bundle: Path) -> Iterator[str]:
-    """Serve the same repositories over TLS, with a self-signed certificate written to `ca_bundle`."""
+def create_tls_context(ca_bundle: Path) -> ssl.SSLContext:
+    """Return a server context with a self-signed certificate, which is written to `ca_bundle`."""
     key = ec.generate_private_key(ec.SECP256R1())
     name = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, "test")])
     now = datetime.now(UTC)
@@ -918,6 +917,13 @@ def _serve_tls(git_server: GitHttpServer, ca_bundle: Path) -> Iterator[str]:
     secret.write_bytes(key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption()))
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(ca_bundle, secret)
+    return context
+
+
+@contextmanager
+def _serve_tls(git_server: GitHttpServer, ca_bundle: Path) -> Iterator[str]:
+    """Serve the same repositories over TLS, with a self-signed certificate written to `ca_bundle`."""
+    context = create_tls_context(ca_bundle)
     handler = type("Handler", (GitHandler,), {"git_server": git_server})
     with ThreadingHTTPServer(("127.0.0.1", 0), handler) as server:
         server.socket = context.wrap_socket(server.socket, server_side=True)
