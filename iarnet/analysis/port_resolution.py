@@ -52,6 +52,8 @@ def resolve_port(
         command: The command that the component runs.
         exposed: The ports of the Dockerfile.
     """
+    if command.host_variable and not draft.declared_value(command.host_variable):
+        draft.set_default_env(command.host_variable, "0.0.0.0")
     names = _list_port_variables(profile, command)
     variable = next((name for name in names if draft.declared_value(name)), next(iter(names), ""))
     ports: tuple[Port, ...] = draft.facts.get("ports", ())

@@ -18,8 +18,11 @@ _SERVER_TOOLS = {
     "flask run": (5000, "FLASK_RUN_PORT"), "uvicorn": (8000, "UVICORN_PORT"), "gunicorn": (8000, "PORT"),
     "streamlit run": (8501, "STREAMLIT_SERVER_PORT"), "waitress-serve": (8080, None), "http.server": (8000, None),
     "http-server": (8080, "PORT"), "serve": (3000, "PORT"), "vite preview": (4173, None),
+    "sirv": (8080, "PORT"),
 }  # fmt: skip
 """The default port and the port variable of programs that only serve, from their documentation."""
+_HOST_VARIABLES = {"sirv": "HOST"}
+"""The variable that sets the address of those programs that listen on localhost by default."""
 _LAUNCHER = re.compile(r"(?:(?:ba)?sh -c |exec |python[\d.]{0,5} -m |npx (?:-y |--yes )?){0,4}(?:\S{0,200}/)?")
 _PACKAGE_SCRIPT = re.compile(r"\b(?:npm|pnpm|yarn|bun|deno) (?:run |run-script |task )?([\w:.-]{1,80})(?: --(?= ))?")
 _SHELL_SCRIPT = re.compile(r"(?<!\S)(\S{1,200}\.sh)(?!\S)(.*)")
@@ -38,6 +41,7 @@ class ServerCommand:
         default: The port if that variable is unset.
         starts_several: The command starts other processes too, such as a proxy that owns the exposed port.
         is_background: The command is that of a worker or a job.
+        host_variable: The environment variable without which the server listens only on localhost.
     """
 
     port: int | None = None
@@ -45,6 +49,7 @@ class ServerCommand:
     default: int | None = None
     starts_several: bool = False
     is_background: bool = False
+    host_variable: str | None = None
 
     @property
     def listens(self) -> bool:
@@ -63,7 +68,9 @@ def parse_server_command(command: str) -> ServerCommand:
     exported = [line for line in setup if re.match(rf"\s*(?:export )?{variable or 'PORT'}=\d", line)]
     port = port or (parse_port_value(exported[-1].partition("=")[2]) if exported else None)
     is_background = bool(start_commands.infer_component_kind(last) or _BACKGROUND_NAME.search(last))
-    return ServerCommand(port, variable, default, bool(_SEVERAL_PROCESSES.search(command[:20_000])), is_background)
+    starts_several = bool(_SEVERAL_PROCESSES.search(command[:20_000]))
+    host_variable = _HOST_VARIABLES.get(program.partition(" ")[0])
+    return ServerCommand(port, variable, default, starts_several, is_background, host_variable)
 
 
 def expand_scripts(files: RepoFiles, root: str, command: str) -> str:

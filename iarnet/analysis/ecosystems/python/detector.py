@@ -155,7 +155,9 @@ def _scan_project(files: RepoFiles, root: str, start: str) -> _ProjectScan:
     if {path for path in paths if basename(path) in command_files} - {module.path for module in modules}:
         modules, facts_by_path = _parse_modules(files, paths, command_files | set(ENTRY_FILES))
     scan = _ProjectScan(root, project, paths, modules, evidence, facts_by_path)
-    if not project.has_manifest:
+    # `manage.py` marks a project, but lists no packages.
+    has_only_manage = list_file_names(files, root) & {*MANIFESTS} == {"manage.py"}
+    if not project.has_manifest or (has_only_manage and not project.dependencies):
         _infer_dependencies(files, scan)
     if project.lock is None:
         _add_missing_requirements(files, scan)
@@ -250,6 +252,9 @@ def _declared_framework(project: PythonProject) -> str | None:
 def _infer_dependencies(files: RepoFiles, scan: _ProjectScan) -> None:
     """Infer the dependencies from the imports, for a project without a manifest."""
     tops = {name.split(".")[0] for module in scan.modules for name in module.imports}
+    # A framework may be imported only in a function or in a file that is not parsed, as Django is.
+    texts = (files.text(path) or "" for path in scan.paths[:_MAX_IMPORT_SCAN_FILES])
+    tops |= {found[0].split()[1] for text in texts for found in _FRAMEWORK_IMPORT.finditer(text)}
     local = {
         path.removeprefix(join_path(scan.root, "")).split("/")[0].removesuffix(".py")
         for path in files.paths(scan.root)

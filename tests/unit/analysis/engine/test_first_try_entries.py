@@ -276,3 +276,18 @@ def test_the_setting_in_the_refusal_runs_the_candidate(case: str) -> None:
 def test_the_refusal_lists_a_project_without_a_main_function() -> None:
     with pytest.raises(NothingToRun, match=r"Considered.*: go\.mod\."):
         analyze_files(GO_MOD | {"shop.go": "package shop\n"})
+
+
+def test_framework_that_is_imported_in_a_function_is_installed() -> None:
+    manage = (
+        "import os\n\n\ndef main():\n    os.environ.setdefault('DJANGO_SETTINGS_MODULE', 'todo.settings')\n"
+        "    from django.core.management import execute_from_command_line\n"
+    )
+    files = {
+        "manage.py": manage,
+        "todo/settings.py": "DEBUG = True\n",
+        "todo/urls.py": "from django.urls import path\n",
+    }
+    (component,) = analyze_files(files).components
+    assert component.build
+    assert re.search(r'"pip", "install", "django"', component.build.dockerfile_inline or "")

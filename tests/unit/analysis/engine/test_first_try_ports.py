@@ -218,6 +218,7 @@ HONO = {
         (package("elysia") | ELYSIA | {"bun.lock": "{}"}, 3000, {"PORT": "3000"}, "bun src/index.ts"),
         (package("hono") | HONO, 81, {}, "bun index.ts"),
         (package("serve", start="serve site"), 3000, {"PORT": "3000"}, "npm run start"),
+        (package("sirv-cli", start="sirv public"), 8080, {"PORT": "8080", "HOST": "0.0.0.0"}, "npm run start"),
         (package("x", start="x --port 5001"), 5001, {}, "npm run start"),
         ({"main.py": "async def app(scope, receive, send): ...\n"}, 8000, {}, "uvicorn main:app"),
         ({"main.py": "import os, x\nx.go(os.getenv('PORT', '81'))\n"}, 81, {"PORT": "81"}, "python main.py"),
