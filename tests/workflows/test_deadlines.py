@@ -59,7 +59,7 @@ CALLS_WITHOUT_TIMEOUT = {
     ("iarnet/monitoring/published_ports.py", "_can_connect"): "runs inside a timeout block",
     ("iarnet/network/transport/channels.py", "open_channel"): "calls and handshakes use `gossip.timeout_s`",
     ("iarnet/network/transport/relay.py", "_accept_through"): "connects to a local socket of this process",
-    ("iarnet/providers/docker/exec_stream.py", "_connect"): "the caller sets a timeout",
+    ("iarnet/docker_engine/upgrades.py", "_connect"): "the caller sets a timeout",
     ("iarnet/providers/docker/ports.py", "_accepts_connection"): "runs inside a timeout block",
     ("iarnet/providers/grpc_health.py", "probe_grpc"): "the RPC uses the health check's `timeout_s`",
     ("iarnet/providers/probe.py", "dial_tcp"): "the caller applies the health check's `timeout_s`",

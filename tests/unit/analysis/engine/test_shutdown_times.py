@@ -27,7 +27,10 @@ def test_each_source_replaces_only_the_times_that_it_sets(
 ) -> None:
     analysis = analyze(InMemorySourceTree({"compose.yaml": COMPOSE, "iarnet.yaml": MANIFEST + manifest}))
     [web] = apply_overrides(analysis, AppOverrides(values=overrides)).components
-    assert web.container == ContainerOptions(tty=True, drain_timeout_s=drain_s, stop_grace_period_s=grace_s)
+    # A Compose service without ports may be a one-off service.
+    assert web.container == ContainerOptions(
+        tty=True, restart="on-failure", drain_timeout_s=drain_s, stop_grace_period_s=grace_s
+    )
 
 
 @pytest.mark.parametrize("key", ["drain_timeout", "stop_grace_period"])
