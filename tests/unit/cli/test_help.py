@@ -51,6 +51,7 @@ def test_set_help_lists_every_override_key() -> None:
     assert {group[0].partition(".")[0]: tuple(key.partition(".")[2] for key in group) for group in groups} == {
         "health": overrides.HEALTH_FIELDS,
         "limits": overrides.LIMIT_FIELDS,
+        "build": ("args.NAME",),
         "ejection": overrides.EJECTION_FIELDS,
         "placement": overrides.PLACEMENT_KEYS,
         "schedules": (f"NAME.{SCHEDULE_KEYS[0]}", *SCHEDULE_KEYS[1:]),
