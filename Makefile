@@ -11,7 +11,7 @@ QUICKSTART_kubernetes = cluster.kubernetes
 
 .DEFAULT_GOAL := help
 .PHONY: help venv machine machine-down check protos quick test test-all bench chaos fuzz up down cluster cluster-down clean
-.PHONY: web web-optional web-types build docker-build install
+.PHONY: openapi web web-optional web-types build docker-build install
 # The virtual environment and the images build in parallel.
 MAKEFLAGS += --jobs=2
 
@@ -41,7 +41,10 @@ web: ## build the web console into api/console/static
 web-optional:
 	@$(PYTHON) setup/console.py build || echo "Continuing without the web console; \`make web\` builds it."
 
-web-types: venv ## regenerate web/src/api/schema.d.ts from the OpenAPI document
+openapi: venv ## rewrite docs/schemas/openapi.json from the routes
+	@.venv/bin/python -m api.openapi docs/schemas/openapi.json
+
+web-types: openapi ## the same, then regenerate web/src/api/schema.d.ts from it
 	@$(PYTHON) setup/console.py types
 
 quick: ## run the linters and unit tests, without Docker (ARGS="-k word")

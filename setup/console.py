@@ -20,6 +20,7 @@ WEB = ROOT / "web"
 OIDC_PROVIDER = ROOT / "tests" / "oidc_provider"
 OUTPUT = ROOT / "api" / "console" / "static"
 SCHEMA = WEB / "src" / "api" / "schema.d.ts"
+OPENAPI_DOCUMENT = ROOT / "docs" / "schemas" / "openapi.json"
 MINIMUM_NODE_VERSION = (20, 19)
 STAMP = ".stamp"
 CACHED_BUILDS = 10
@@ -75,12 +76,8 @@ def install_oidc_provider() -> None:
 
 
 def generate_types(target: Path = SCHEMA) -> None:
-    """Write the TypeScript types of the API's OpenAPI document."""
-    export = [ROOT / ".venv" / "bin" / "python", "-m", "api.openapi"]
-    document = subprocess.run(export, cwd=ROOT, stdout=subprocess.PIPE, timeout=STEP_SECONDS, check=False)
-    if document.returncode:
-        sys.exit("The OpenAPI document could not be generated.")
-    run_script("types", str(target), stdin=document.stdout)
+    """Write the TypeScript types of the committed OpenAPI document."""
+    run_script("types", str(target), stdin=OPENAPI_DOCUMENT.read_bytes())
 
 
 def compare_types() -> None:

@@ -1,9 +1,12 @@
+import json
 from collections.abc import Iterator
+from pathlib import Path
 from typing import Any
 
 import pytest
 from fastapi import FastAPI
 
+COMMITTED_DOCUMENT = Path(__file__).parents[3] / "docs/schemas/openapi.json"
 COMPAT_ROUTES = {
     "/resource/capacity": {"get"},
     "/resource/providers": {"get", "post"},
@@ -52,6 +55,12 @@ def has_example(schema: dict[str, Any], node: Any) -> bool:
         return True
     named = node.get("$ref", "").rpartition("/")[2]
     return any(has_example(schema, part) for part in (schema["components"]["schemas"].get(named), *node.values()))
+
+
+def test_committed_document_is_current(schema: dict[str, Any]) -> None:
+    # A comparison inside `assert` would make pytest compute the difference of two very large documents.
+    is_current = json.loads(COMMITTED_DOCUMENT.read_text()) == json.loads(json.dumps(schema))
+    assert is_current, "docs/schemas/openapi.json is out of date. Run `make web-types`."
 
 
 def test_bodies_and_responses_have_examples(schema: dict[str, Any]) -> None:
