@@ -4,7 +4,7 @@ from datetime import UTC, datetime
 from functools import partial
 from typing import Annotated
 
-from fastapi import APIRouter, Query
+from fastapi import APIRouter, Header, Query
 from fastapi.responses import StreamingResponse
 from pydantic import AwareDatetime, Field, TypeAdapter, ValidationError
 
@@ -13,6 +13,7 @@ from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import require
 from api.schemas.requests import PlainText
+from api.streaming.log_position import EPOCH, LogPosition
 from api.streaming.sse import sse_openapi_responses, sse_response
 from api.views.apps import load_app_records
 from api.views.logs import MAX_BUFFERED_TAIL, LogReader, LogSelection, MergedLog
@@ -25,9 +26,10 @@ router = APIRouter(prefix="/api/v1/apps/{app}", tags=["logs"])
 
 _MAX_FOLLOWED_TAIL = 100_000
 _SEARCH = "Include only lines that contain this text, in any case. It is not a pattern."
-_EPOCH = datetime.fromtimestamp(0, UTC)
 _CURSOR_TIME = TypeAdapter[datetime](AwareDatetime)
 _AFTER = "With `follow`, resume an instance after the `time` of its last received line: `INSTANCE@TIME`."
+_RESUMABLE = "With `follow`, give each event an ID for `Last-Event-ID`, and add the events `position` and `end`."
+_LAST_EVENT_ID = "With `resumable`, continue after this event. `tail` then no longer limits the lines."
 
 
 class BuildLogView(Value):
@@ -43,7 +45,7 @@ class BuildLogView(Value):
     summary="Get or follow logs",
     response_model=MergedLog,
     responses=error_responses(NotFound, ProviderUnavailable)
-    | sse_openapi_responses("line", "problem", json_model=MergedLog),
+    | sse_openapi_responses("line", "problem", "position", "end", json_model=MergedLog),
     dependencies=[require("logs.read", "app")],
 )
 async def get_logs(
@@ -56,6 +58,8 @@ async def get_logs(
     since: Annotated[AwareDatetime | None, Query(description="Include only lines from this time on.")] = None,
     until: Annotated[AwareDatetime | None, Query(description="Include only lines before this time.")] = None,
     search: Annotated[str, Query(max_length=200, description=_SEARCH)] = "",
+    resumable: Annotated[bool, Query(description=_RESUMABLE)] = False,
+    last_event_id: Annotated[str | None, Header(description=_LAST_EVENT_ID)] = None,
 ) -> MergedLog | StreamingResponse:
     """Return the last `tail` matching lines of each replica; with `follow`, stream new lines too.
 
@@ -65,6 +69,12 @@ async def get_logs(
     if until and (follow or (since and since >= until)):
         message = "`until` cannot be combined with `follow`." if follow else "`until` must be later than `since`."
         raise InvalidInput(message, where="until", hint="Omit `until`.")
+    if resumable and (after or not follow):
+        message = "`resumable` requires `follow`, and cannot be combined with `after`."
+        raise InvalidInput(message, where="resumable", hint="Add `follow=true`, and omit `after`.")
+    if last_event_id and not resumable:
+        message = "`Last-Event-ID` requires `resumable`."
+        raise InvalidInput(message, where="Last-Event-ID", hint="Add `follow=true&resumable=true`.")
     selection = LogSelection(app, component, tail, since, until, search)
     if not follow:
         if after or tail > MAX_BUFFERED_TAIL:
@@ -72,9 +82,11 @@ async def get_logs(
             raise InvalidInput(message, where="after" if after else "tail", hint="Add `follow=true`.")
         return await read_log_tail(context, selection)
     cursors = dict(map(_parse_cursor, after))
+    position = LogPosition.decode(last_event_id) if last_event_id else None
     await _find_logged_instances(context.store, app, component)  # report 404 before streaming
     poll = partial(_poll_instances, context.store, app, component)
-    return sse_response(LogReader(context, selection).follow(poll, cursors))
+    reader = LogReader(context, selection)
+    return sse_response(reader.follow_resumable(poll, position) if resumable else reader.follow(poll, cursors))
 
 
 @router.get(
@@ -114,7 +126,7 @@ async def _find_logged_instances(store: Store, app: str, component: str | None) 
 def _to_utc(time: datetime | None, where: str) -> datetime | None:
     """Convert a time to UTC. Engines accept no time before 1970, and no line is that old."""
     try:
-        return time and max(time.astimezone(UTC), _EPOCH)
+        return time and max(time.astimezone(UTC), EPOCH)
     except OverflowError:
         hint = "Use a time such as 2026-01-31T12:00:00Z."
         raise InvalidInput(f"`{where}` is out of range.", where=where, hint=hint) from None

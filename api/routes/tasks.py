@@ -3,7 +3,7 @@
 from collections.abc import AsyncIterator, Iterable
 from typing import Annotated
 
-from fastapi import APIRouter, Body, Depends, Query
+from fastapi import APIRouter, Body, Depends, Header, Query
 from fastapi.responses import StreamingResponse
 from fastapi.sse import ServerSentEvent
 
@@ -199,11 +199,15 @@ async def get_task_logs(
     after: Annotated[int | None, Query(ge=0, le=2**62, description="Start after the line with this offset.")] = None,
     tail: Annotated[int | None, Query(ge=1, le=MAX_LOG_PAGE_LINES, description="Start with the last lines.")] = None,
     follow: bool = False,
+    last_event_id: Annotated[str | None, Header(pattern=r"^[0-9]{1,18}$")] = None,
 ) -> TaskLog | StreamingResponse:
     """Return up to 10,000 lines of the retained output.
 
     With `follow`, stream `log` events, and a `task` event at each change of state, until the task has finished.
+    The ID of a `log` event is its offset. The `Last-Event-ID` header resumes after it, in place of `after` or `tail`.
     """
+    if last_event_id:
+        after, tail = int(last_event_id), None
     if tail and after is not None:
         raise InvalidInput("`tail` and `after` exclude each other.", where="tail", hint="Pass only one of them.")
     authorize_output(principal, await context.store.tasks.get(task_id))
@@ -216,4 +220,7 @@ async def get_task_logs(
 
 async def _encode_events(items: AsyncIterator[TaskLogLine | Task]) -> AsyncIterator[ServerSentEvent]:
     async for item in items:
-        yield ServerSentEvent(event="task" if isinstance(item, Task) else "log", data=item)
+        if isinstance(item, Task):
+            yield ServerSentEvent(event="task", data=item)
+        else:
+            yield ServerSentEvent(event="log", id=str(item.offset), data=item)

@@ -3,6 +3,7 @@
 import asyncio
 from collections import Counter, defaultdict, deque
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Mapping, Sequence
+from copy import deepcopy
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from functools import cached_property
@@ -11,6 +12,7 @@ from fastapi.sse import ServerSentEvent
 from pydantic import Field
 
 from api.context import ApiContext
+from api.streaming.log_position import EPOCH, RESOLUTION, LogPosition
 from api.streaming.sse import merge_streams
 from iarnet.errors import IarnetError, InstanceFailed, error_from_details
 from iarnet.models.app_log import LogChunk
@@ -46,6 +48,10 @@ class LogProblem(Value):
     instance: str
     code: str
     message: str
+
+
+class LogMarker(Value):
+    """The empty data of the events `position` and `end`."""
 
 
 _LogItem = LogEntry | LogProblem
@@ -122,24 +128,126 @@ class LogReader:
 
         An instance that is named in `cursors` resumes with the lines after that time, regardless of `tail`.
         """
-        now, selection = self._context.clock(), self._selection
+        now = self._context.clock()
         instances, chunks = await poll(), await self._list_chunks()
+        scans = await self._scan_tails(instances or (), chunks, cursors)
+        backlog = _sort_by_time(await self._merge(scans, chunks, cursors))
+        for entry in backlog:
+            yield _to_event(entry)
+        if instances is None:
+            return
+        sent = {**cursors, **_find_last_times(backlog, scans)}
+        del backlog, scans
+        async for item in self._follow_new_lines(poll, chunks, sent, now):
+            yield _to_event(item)
+
+    async def follow_resumable(
+        self, poll: InstancePoller, resumed: LogPosition | None = None
+    ) -> AsyncIterator[ServerSentEvent]:
+        """Stream the events of `follow`, each with its encoded `LogPosition` as the ID.
+
+        `position` events carry only an ID, so that a client can resume before it has received a line. An `end` event
+        is the last one. With `resumed`, the stream has all lines after that position, regardless of `tail`.
+        """
+        now = self._context.clock()
+        instances, chunks = await poll(), await self._list_chunks()
+        if resumed:
+            position, backlog = deepcopy(resumed), await self._read_missed_lines(instances or (), chunks, resumed)
+            for instance in instances or ():
+                position.pin(instance.name)
+            sent = {instance.name: resumed.get_time(instance.name) for instance in instances or ()}
+            sent |= _find_last_times(backlog, ())
+        else:
+            scans = await self._scan_tails(instances or (), chunks, {})
+            backlog = _sort_by_time(await self._merge(scans, chunks, {}))
+            position, sent = self._find_start(backlog, scans, chunks, now), _find_last_times(backlog, scans)
+            del scans
+        yield ServerSentEvent(event="position", id=position.encode(), data=LogMarker())
+        for entry in backlog:
+            if entry.time:
+                # The backlog is sorted, so the instance's other output stream has no earlier line either.
+                position.advance(entry.instance, entry.time - RESOLUTION)
+                position.advance(entry.instance, entry.time, entry.stream)
+            yield _to_event(entry, position.encode())
+        del backlog
+        position.floor = max(position.floor, _find_retained_end(chunks, instances or ()))
+        yield ServerSentEvent(event="position", id=position.encode(), data=LogMarker())
+
+        async def poll_and_pin() -> list[Instance] | None:
+            for instance in (current := await poll()) or ():
+                position.pin(instance.name)
+            return current
+
+        if instances is not None:
+            async for item in self._follow_new_lines(poll_and_pin, chunks, sent, now):
+                if isinstance(item, LogEntry) and item.time:
+                    if resumed and resumed.includes(item.instance, item.stream, item.time):
+                        continue
+                    position.advance(item.instance, item.time, item.stream)
+                yield _to_event(item, position.encode())
+        yield ServerSentEvent(event="end", id=position.encode(), data=LogMarker())
+
+    async def _scan_tails(
+        self, instances: Sequence[Instance], chunks: Sequence[LogChunk], cursors: Mapping[str, datetime]
+    ) -> list[_Scan]:
+        """Read the tail of each instance that has no cursor. Of a tail that is too long, only find the beginning."""
+        selection = self._selection
         is_streamed = selection.tail > MAX_BUFFERED_TAIL and not selection.search
 
         async def scan(instance: Instance) -> _Scan:
             if instance.name in cursors:
                 return _Scan(instance, first=_MIN_TIME)
-            return await (self._find_first_line(instance) if is_streamed else self._scan(instance, chunks))
+            if is_streamed:
+                return await self._find_first_line(instance, LogQuery(tail=selection.tail, since=selection.since))
+            return await self._scan(instance, chunks)
 
-        scans = await asyncio.gather(*(scan(instance) for instance in instances or () if instance.id))
-        backlog = _sort_by_time(await self._merge(scans, chunks, cursors))
-        for entry in backlog:
-            yield ServerSentEvent(event="line", data=entry)
-        if instances is None:
-            return
-        sent = {**cursors, **{entry.instance: entry.time for entry in backlog if entry.time}}
-        sent |= {scan.instance.name: scan.last for scan in scans if scan.last}
-        del backlog, scans
+        return await asyncio.gather(*(scan(instance) for instance in instances if instance.id))
+
+    def _find_start(
+        self, backlog: Sequence[LogEntry], scans: Sequence[_Scan], chunks: Sequence[LogChunk], now: datetime
+    ) -> LogPosition:
+        """Return the position just before the first line of a new stream."""
+        firsts = {entry.instance: entry.time - RESOLUTION for entry in reversed(backlog) if entry.time}
+        position = LogPosition()
+        for scan in scans:
+            if scan.first:
+                start = scan.last or scan.first - RESOLUTION
+            else:
+                start = now if scan.problem or not self._selection.tail else EPOCH
+            position.pin(scan.instance.name, firsts.pop(scan.instance.name, start))
+        position.floor = min(firsts.values(), default=_find_retained_end(chunks, [scan.instance for scan in scans]))
+        return position
+
+    async def _read_missed_lines(
+        self, instances: Sequence[Instance], chunks: Sequence[LogChunk], position: LogPosition
+    ) -> list[LogEntry]:
+        """Return the retained lines after a position that no provider has any longer, oldest first."""
+        missed = [chunk for chunk in chunks if chunk.last_time > position.get_time(chunk.source.instance)]
+        names = {chunk.source.instance for chunk in missed}
+        scans = await asyncio.gather(
+            *(
+                self._find_first_line(each, LogQuery(tail=_FOLLOW_ALL.tail, since=position.get_time(each.name)))
+                for each in instances
+                if each.id and each.name in names
+            )
+        )
+        provided_from = {scan.instance.name: scan.first for scan in scans if scan.first}
+
+        def is_missed(instance: str, stream: str, time: datetime) -> bool:
+            is_provided = instance in provided_from and time >= provided_from[instance]
+            return not is_provided and not position.includes(instance, stream, time)
+
+        entries: list[LogEntry] = []
+        for chunk in missed:
+            lines = await self._read_chunk(chunk)
+            entries += [each for each in lines if each.time and is_missed(each.instance, each.stream, each.time)]
+        return _sort_by_time(entries)
+
+    def _follow_new_lines(
+        self, poll: InstancePoller, chunks: Sequence[LogChunk], sent: Mapping[str, datetime], now: datetime
+    ) -> AsyncIterator[_LogItem]:
+        """Stream the lines after the times in `sent`. The retained lines in `chunks` are not new."""
+        selection = self._selection
         followed: set[str] = set()
 
         def read(instance: Instance, query: LogQuery) -> AsyncIterator[_LogItem]:
@@ -155,8 +263,7 @@ class LogReader:
             _follow_instances(poll, read, query, frozenset()),
             self._follow_retained(poll, followed, positions, now),
         ]
-        async for item in merge_streams(streams):
-            yield ServerSentEvent(event="line" if isinstance(item, LogEntry) else "problem", data=item)
+        return merge_streams(streams)
 
     async def _list_chunks(self, written_since: datetime | None = None) -> list[LogChunk]:
         chunks = await self._retained.list_chunks(self._selection.app, written_since)
@@ -183,9 +290,8 @@ class LogReader:
             scan.problem = _to_problem(instance, error)
         return scan
 
-    async def _find_first_line(self, instance: Instance) -> _Scan:
-        """Find where an instance's tail begins, without reading it."""
-        query = LogQuery(tail=self._selection.tail, since=self._selection.since)
+    async def _find_first_line(self, instance: Instance, query: LogQuery) -> _Scan:
+        """Find where the lines of a query begin, without reading them."""
         try:
             async for line in self._context.providers.get(instance.provider_id).logs(instance.name, query):
                 return _Scan(instance, first=line.time)
@@ -322,6 +428,21 @@ async def _wait_for_restart(provider: Provider, before: Instance) -> Instance | 
             return now
         await asyncio.sleep(_POLL_INTERVAL_S)
     return None
+
+
+def _find_last_times(backlog: Sequence[LogEntry], scans: Sequence[_Scan]) -> dict[str, datetime]:
+    times = {entry.instance: entry.time for entry in backlog if entry.time}
+    return times | {scan.instance.name: scan.last for scan in scans if scan.last}
+
+
+def _find_retained_end(chunks: Sequence[LogChunk], current: Sequence[Instance]) -> datetime:
+    """Return the time of the last retained line of any former instance."""
+    names = {instance.name for instance in current}
+    return max((chunk.last_time for chunk in chunks if chunk.source.instance not in names), default=EPOCH)
+
+
+def _to_event(item: _LogItem, id: str | None = None) -> ServerSentEvent:
+    return ServerSentEvent(event="line" if isinstance(item, LogEntry) else "problem", id=id, data=item)
 
 
 def _sort_by_time(entries: Iterable[LogEntry]) -> list[LogEntry]:

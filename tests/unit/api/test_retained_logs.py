@@ -4,6 +4,7 @@ import asyncio
 import json
 from collections.abc import AsyncIterator
 from contextlib import aclosing
+from datetime import UTC, datetime
 from typing import Any, cast
 
 import httpx
@@ -11,6 +12,7 @@ import pytest
 
 from api.context import ApiContext
 from api.routes.logs import get_logs
+from api.streaming.log_position import LogPosition
 from iarnet.models.app_log import LogSource, RetainedLine
 from iarnet.models.instance import Instance
 from iarnet.models.resources import MIB
@@ -179,6 +181,71 @@ async def test_followed_log_has_retained_lines_and_new_runs_of_jobs(logs: Shop, 
         await logs.collect()
         await logs.run_job("run-1", "report written")
         assert await take(texts, 1) == ["report written"]
+
+
+async def read_resumable(shop: Shop, count: int, last_id: str | None = None, tail: int = 2) -> tuple[list[str], str]:
+    """Disconnect after `count` lines, or after the first event; return the texts and the last event ID."""
+    response: Any = await get_logs(
+        "shop", shop.context, tail=tail, follow=True, resumable=True, last_event_id=last_id
+    )
+    texts = []
+    async with asyncio.timeout(60), aclosing(response.body_iterator) as events:
+        async for event in events:
+            fields = dict(line.split(": ", 1) for line in event.decode().strip().splitlines())
+            if fields.get("event") == "line":
+                texts.append(json.loads(fields["data"])["text"])
+            if len(texts) == count or fields.get("event") == "end":
+                return texts, fields["id"]
+    raise AssertionError(f"no end event after {texts}")
+
+
+@pytest.mark.parametrize(("tail", "backlog"), [(0, ""), (2, "bc"), (100_000, "abc")])
+async def test_stream_resumes_before_its_first_line(logs: Shop, tail: int, backlog: str) -> None:
+    logs.write(*"abc")
+    _, start = await read_resumable(logs, 0, tail=tail)
+    logs.write(*"defg")
+    assert (await read_resumable(logs, len(backlog) + 4, start, tail))[0] == [*backlog, *"defg"]
+
+
+async def test_stream_resumes_at_every_line_across_replacements_and_jobs(logs: Shop) -> None:
+    logs.write("before the tail", "a", "b")
+    texts, last_id = await read_resumable(logs, 1)
+    logs.write(*"cde")
+    await logs.collect()
+    await logs.replace(WEB)
+    runs = [f"run-{number}" for number in range(40)]
+    for run in runs:
+        await logs.run_job(run, run)
+    logs.write(*"fgh")
+    await logs.collect()
+    expected = [*"abcde", *runs, *"fgh"]
+    for _ in expected[1:]:
+        more, last_id = await read_resumable(logs, 1, last_id)
+        texts += more
+    assert texts == expected
+    assert len(last_id) < 600, "former instances are forgotten"
+    await logs.context.store.apps.set_status("shop", "stopped")
+    assert (await read_resumable(logs, 1, last_id))[0] == []
+
+
+def test_position_keeps_output_streams_apart() -> None:
+    position, time = LogPosition(), datetime(2026, 1, 31, tzinfo=UTC)
+    position.advance(WEB, time, "stdout")
+    decoded = LogPosition.decode(position.encode())
+    assert [decoded.includes(WEB, stream, time) for stream in ("stdout", "stderr")] == [True, False]
+
+
+@pytest.mark.parametrize(
+    ("query", "last_id", "where"),
+    [
+        ("resumable=true", "", "resumable"),
+        ("follow=true", LogPosition().encode(), "Last-Event-ID"),
+        *(("follow=true&resumable=true", id, "Last-Event-ID") for id in ("x", "AAAA", "A" * 16, "__________8=")),
+    ],
+)
+async def test_invalid_resumption_is_rejected(logs: Shop, query: str, last_id: str, where: str) -> None:
+    problem = (await logs.client.get(f"{LOGS}?{query}", headers={"Last-Event-ID": last_id})).json()
+    assert (problem["code"], problem["where"]) == ("InvalidInput", where)
 
 
 async def test_followed_search_filters_old_and_new_lines(logs: Shop) -> None:

@@ -4872,6 +4872,7 @@ export interface paths {
          * @description Return up to 10,000 lines of the retained output.
          *
          *     With `follow`, stream `log` events, and a `task` event at each change of state, until the task has finished.
+         *     The ID of a `log` event is its offset. The `Last-Event-ID` header resumes after it, in place of `after` or `tail`.
          */
         get: operations["getTaskLogs"];
         put?: never;
@@ -24975,8 +24976,13 @@ export interface operations {
                 until?: string;
                 /** @description Include only lines that contain this text, in any case. It is not a pattern. */
                 search?: string;
+                /** @description With `follow`, give each event an ID for `Last-Event-ID`, and add the events `position` and `end`. */
+                resumable?: boolean;
             };
-            header?: never;
+            header?: {
+                /** @description With `resumable`, continue after this event. `tail` then no longer limits the lines. */
+                "last-event-id"?: string;
+            };
             path: {
                 app: string;
             };
@@ -24984,7 +24990,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Server-sent events: line, problem. */
+            /** @description Server-sent events: line, problem, position, end. */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -32179,7 +32185,9 @@ export interface operations {
                 tail?: number;
                 follow?: boolean;
             };
-            header?: never;
+            header?: {
+                "last-event-id"?: string;
+            };
             path: {
                 task_id: string;
             };
