@@ -354,3 +354,17 @@ def test_manifests_run_a_node_with_only_their_role(installation: Installation, t
     cli("deploy", installation.create_repository("deployment/iarnet", "from-manifests"))
     assert until(lambda: fetch(find_url(cli, "from-manifests")), "the node port answers") == "back\n"
     cli("delete", "from-manifests", "--yes")
+
+
+def test_chart_routes_its_ingress_to_the_service() -> None:
+    programs = run(sys.executable, ROOT / "setup" / "machine.py", "kubernetes-helm").splitlines()[-1]
+    hosts = [{"host": "iarnet.example.com", "paths": [{"path": "/"}]}]
+    values = ("--set=ingress.enabled=true,service.port=80", f"--set-json=ingress.hosts={json.dumps(hosts)}")
+
+    rendered = list(yaml.safe_load_all(run(Path(programs) / "helm", "template", CHART, *values)))
+
+    ((rule,),) = (each["spec"]["rules"] for each in rendered if each and each["kind"] == "Ingress")
+    backend = rule["http"]["paths"][0]["backend"]["service"]
+    services = {each["metadata"]["name"]: each["spec"] for each in rendered if each and each["kind"] == "Service"}
+    ports = {port["name"]: port["port"] for port in services[backend["name"]]["ports"]}
+    assert (rule["host"], ports[backend["port"]["name"]]) == ("iarnet.example.com", 80)

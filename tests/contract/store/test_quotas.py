@@ -157,3 +157,15 @@ async def test_quota_is_deleted_with_its_project(store: SqlStore) -> None:
         await store.quotas.save("old", Quota(workloads=1))
     await store.projects.create("old")
     assert [each.quota for each in await store.quotas.list_statuses()] == [Quota()] * 3
+
+
+@pytest.mark.parametrize("field", ["cpu_millis", "memory_bytes", "gpu_millis", "storage_bytes", "bandwidth_bps"])
+async def test_each_resource_is_limited(store: SqlStore, field: str) -> None:
+    amount = 1000 if field.endswith("millis") else 10 * MIB
+    needs = {field: amount} if field == "bandwidth_bps" else {"resources": Resources(**{field: amount})}
+    await store.quotas.save("lab", Quota(**{field: 2 * amount}))
+
+    await store.ledger.reserve([replica(1, 0, **needs), replica(1, 1, **needs)], LIMITS)
+
+    with pytest.raises(QuotaExceeded, match=f"(?i)quota on {field.partition('_')[0]}"):
+        await store.ledger.reserve([replica(1, 2, **needs)], LIMITS)

@@ -1,15 +1,18 @@
 """The routes for tasks and templates, on a real service whose queue is not dispatched."""
 
 from collections.abc import AsyncIterator
+from pathlib import Path
 from typing import Any
 
 import httpx
 import pytest
+from fastapi import FastAPI
 
 from api.app import create_app
 from api.context import ApiContext
 from iarnet.models.task import TaskLogLine
 from iarnet.planning.task_lifecycle import decide_attempt, end_attempt, mark_running
+from tests.task_service import add_task_service
 from tests.unit.api.test_permissions import authenticate, without
 
 pytestmark = pytest.mark.usefixtures("shop")
@@ -147,3 +150,29 @@ async def test_metrics_count_tasks_by_state(client: httpx.AsyncClient) -> None:
     await submit(client, count=2)
     lines = (await client.get("/metrics")).text.splitlines()
     assert {'iarnet_tasks{state="queued"} 2.0', 'iarnet_tasks{state="failed"} 0.0'} <= set(lines)
+
+
+async def test_timeout_and_cleanup_default_to_the_settings(
+    api_context: ApiContext, client: httpx.AsyncClient, app: FastAPI, tmp_path: Path
+) -> None:
+    app.state.context = add_task_service(api_context, tmp_path, timeout="7m", cleanup=False)
+
+    ids = await submit(client), await submit(client, timeout_s=5, cleanup=True)
+
+    specs = [(await api_context.store.tasks.get(id)).spec for id in ids]
+    assert [(spec.timeout_s, spec.cleanup) for spec in specs] == [(420, False), (5, True)]
+
+
+async def test_documented_allocation_request_reaches_the_queue(
+    api_context: ApiContext, client: httpx.AsyncClient
+) -> None:
+    needs = {"cpu_cores": 2, "memory_mb": 512, "gpu_required": True, "preferred_models": ["llama-3"]}
+    request = {"required_resources": needs, "task_type": "inference", "priority": "high", "timeout_secs": 60}
+
+    allocation = (await client.post("/api/v1/allocations", json=request)).raise_for_status().json()
+
+    spec = (await api_context.store.tasks.get(allocation["allocation_id"])).spec
+    assert (spec.resources.cpu_millis, spec.resources.memory_bytes, spec.resources.gpu_millis) == (2000, 2**29, 1000)
+    assert (spec.placement.data, spec.priority > 0, allocation["task_type"]) == (("llama-3",), True, "inference")
+    request["required_resources"] = needs | {"gpu_memory_mb": 2**20}
+    assert (await client.post("/api/v1/allocations", json=request)).json()["code"] == "InsufficientCapacity"

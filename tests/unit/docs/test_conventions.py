@@ -2,6 +2,7 @@
 
 import ast
 import re
+import tomllib
 from collections.abc import Iterator
 from functools import cache
 from pathlib import Path
@@ -65,3 +66,24 @@ def test_docstring_summaries_name_their_subject() -> None:
         and VAGUE_SUMMARY.match(docstring := ast.get_docstring(node) or "")
     ]
     assert vague == []
+
+
+def test_required_libraries_are_declared_and_imported() -> None:
+    modules = {"GitPython": "git", "grpcio": "grpc", "pyyaml": "yaml"}
+    modules |= {name: name for name in ("temporalio", "fastapi", "docker", "kubernetes", "pydantic")}
+    declared = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["dependencies"]
+    nodes = (node for tree in parse_product().values() for node in ast.walk(tree))
+    imported = {
+        (getattr(node, "module", None) or node.names[0].name).partition(".")[0]
+        for node in nodes
+        if isinstance(node, ast.Import | ast.ImportFrom)
+    }
+    assert modules.keys() - {re.split(r"[^\w-]", each)[0] for each in declared} == set()
+    assert set(modules.values()) - imported == set()
+
+
+def test_required_entries_are_at_the_top_level() -> None:
+    files = ("pyproject.toml", "docker-compose.temporal.yml", "README.md", "proto/peer.proto", "proto/analysis.proto")
+    packages = (f"{name}/__init__.py" for name in ("workflows", "activities", "workers", "api", "tests"))
+    assert [path for path in (*files, *packages) if not (ROOT / path).is_file()] == []
+    assert [path for package in PACKAGES for path in (ROOT / package).rglob("*.proto")] == []

@@ -124,9 +124,9 @@ def test_free_resources_count_foreign_usage_and_reservations_once() -> None:
     assert free_resources(state).memory_bytes == 300 * MIB
 
 
-def test_ties_go_to_the_internal_provider() -> None:
-    states = [provider("a", origin="discovered"), provider("b", origin="internal"), provider("c", origin="external")]
-    assert place_components([[demand("web")]], states).assignments[0].provider_id == "b"
+def test_ties_go_to_internal_then_external_then_discovered_providers() -> None:
+    states = [provider("a", origin="discovered"), provider("b", origin="external"), provider("c", origin="internal")]
+    assert [place_components([[demand("web")]], states[:n]).assignments[0].provider_id for n in (3, 2, 1)] == [*"cba"]
 
 
 @given(
