@@ -11,7 +11,7 @@ QUICKSTART_kubernetes = cluster.kubernetes
 
 .DEFAULT_GOAL := help
 .PHONY: help venv machine machine-down check protos quick test test-all bench chaos fuzz up down cluster cluster-down clean
-.PHONY: openapi web web-optional web-types build docker-build install
+.PHONY: docs openapi web web-optional web-types build docker-build install
 # The virtual environment and the images build in parallel.
 MAKEFLAGS += --jobs=2
 
@@ -46,6 +46,9 @@ openapi: venv ## rewrite docs/schemas/openapi.json from the routes
 
 web-types: openapi ## the same, then regenerate web/src/api/schema.d.ts from it
 	@$(PYTHON) setup/console.py types
+
+docs: venv ## build the documentation site in build/site
+	@.venv/bin/mkdocs build
 
 quick: ## run the linters and unit tests, without Docker (ARGS="-k word")
 	@$(PYTHON) setup/verify.py quick $(ARGS)
