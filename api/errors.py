@@ -27,6 +27,7 @@ from iarnet.errors import (
     Cancelled,
     Forbidden,
     IarnetError,
+    Incident,
     InvalidInput,
     NodeUnreachable,
     NotFound,
@@ -79,10 +80,6 @@ class ProblemDetails(Value):
     where: str = ""
     component: str = ""
     log: tuple[str, ...] = ()
-
-
-class Incident(IarnetError):
-    """An unexpected internal error. `where` is the incident ID under which the node logged the traceback."""
 
 
 class MethodNotAllowed(IarnetError):

@@ -39,6 +39,7 @@ IarnetError
 ├── DiscoveryFailed 502 (retryable)
 ├── IdentityProviderError 502
 ├── Cancelled 409
+├── Incident 500
 ├── StoreUnavailable 503 (retryable)
 └── PrerequisiteMissing 503
 """
@@ -465,6 +466,10 @@ class Cancelled(IarnetError):
     """The operation was cancelled."""
 
     status = 409
+
+
+class Incident(IarnetError):
+    """An unexpected internal error. `where` is the incident ID under which the node logged the traceback."""
 
 
 class StoreUnavailable(IarnetError):

@@ -19,6 +19,8 @@ if TYPE_CHECKING:
 
     from iarnet.cli.session_tokens import SessionTokens
 
+INVALID_FIELD_HINT = "Use a different value. See --help."
+
 _CONNECT_TIMEOUT_S, _READ_TIMEOUT_S = 5.0, 60.0
 # A live stream sends a keep-alive comment every 15 seconds.
 _STREAM_TIMEOUT_S = 45.0
@@ -257,7 +259,7 @@ def error_from_problem_details(data: dict[str, Any]) -> IarnetError:
     if data.get("code") == "InvalidInput" and part in ("body", "path", "query") and field:
         # CLI users don't see the HTTP request, so drop the `body.`, `path.` or `query.` prefix.
         message = message.removeprefix(f"{part}.")
-        data = {**data, "where": field, "hint": "Use a different value. See --help."}
+        data = {**data, "where": field, "hint": INVALID_FIELD_HINT}
     return error_from_details({**data, "message": message})
 
 

@@ -5,6 +5,7 @@ After adding a route or changing a role, write the file again and review its dif
     .venv/bin/python -m pytest tests/unit/api/test_access_matrix.py -n 0 --update-access-matrix
 
 A route that names its target in the body or the query needs an entry in `REQUESTS`.
+Every MCP tool needs one in `MCP_CALLS`.
 """
 
 import asyncio
@@ -23,19 +24,24 @@ import httpx
 import pytest
 from fastapi import FastAPI
 from fastapi.routing import APIRoute, APIWebSocketRoute
-from starlette.types import Message
+from mcp import Client
+from starlette.types import Message, Receive, Scope, Send
 
 from api.access import create_authenticator
 from api.app import ROUTERS, create_app
 from api.context import ApiContext
-from api.permissions import list_requirements
+from api.permissions import list_checks, list_requirements
 from api.rpc.server import PUBLIC_METHODS, REQUIRED_PERMISSIONS, create_grpc_server
+from iarnet.cli.client import ApiClient
+from iarnet.cli.mcp_server.server import create_server
+from iarnet.errors import error_from_details
 from iarnet.models.access import PROJECT_ACTIONS, ROLES
 from iarnet.rpc.analysis_pb2_grpc import CodeAnalysisServiceServicer
 from iarnet.secrets.encrypted_store import EncryptedSecretStore
 from tests.registries import OfflineRegistryClient
 from tests.task_service import add_task_service
 from tests.unit.api.conftest import BASE, TOKEN
+from tests.unit.api.loopback_server import serve_on_loopback
 from tests.unit.api.two_projects import FOREIGN, MISSING, OVERRIDE, OWN, Names, create_project
 from tests.users import add_user, bearer
 
@@ -103,6 +109,24 @@ REQUESTS: dict[str, dict[str, Any]] = {
     "PUT /api/v1/role-bindings/{subject_kind}/{subject}": {"role": "administrator"},
 }
 """The body of a POST or PUT, or else the query. An operation with `?` is an additional row for its route."""
+
+MCP_CALLS: dict[str, dict[str, Any]] = {
+    "create_app": {"app": "new", "url": "https://example.com/new.git"},
+    "deploy_app": {"app": "{app}"},
+    "explain_failure": {"app": "{app}", "number": 1},
+    "get_app": {"app": "{app}"},
+    "import_app": {"app": "{app}"},
+    "list_apps": {},
+    "list_deployments": {"app": "{app}"},
+    "list_events": {"app": "{app}"},
+    "list_providers": {},
+    "plan_deployment": {"app": "{app}"},
+    "read_build_log": {"app": "{app}", "component": "web"},
+    "read_logs": {"app": "{app}"},
+    "roll_back_app": {"app": "{app}"},
+    "wait_for_run": {"workflow_id": "{workflow_id}", "run_id": "unknown"},
+}
+"""The arguments of each MCP tool."""
 
 PARAMETERS = {
     "component": "web",
@@ -317,10 +341,54 @@ async def check_rpcs(node: Node) -> list[str]:
     return rows
 
 
+async def check_mcp_tools(node: Node, problems: list[str]) -> list[str]:
+    """Return a row for each tool. Its permissions are those that the node checks for an administrator."""
+    requests: list[Scope] = []
+
+    async def record_request(scope: Scope, receive: Receive, send: Send) -> None:
+        requests.append(scope)
+        await node.app(scope, receive, send)
+
+    async def call(tool: str, caller: str, project: str) -> str:
+        nonlocal api
+        template = json.dumps(MCP_CALLS[tool])
+        arguments = _PLACEHOLDER.sub(lambda found: node.names[project].by_parameter[found[1]], template)
+        api = ApiClient(url, node.tokens.get(caller, ""), project=project if arguments == template else None)
+        requests.clear()
+        result = await assistant.call_tool(tool, json.loads(arguments))
+        text = "".join(each.text for each in result.content if each.type == "text")
+        status = error_from_details(json.loads(text)).status if result.is_error else 200
+        if status in (400, 500) or OVERRIDE in text or (project == OWN and FOREIGN in text):
+            problems.append(f"MCP {tool} fails for {caller}, or shows an override or a foreign name: {text}")
+        if any(each["method"] != "GET" for each in requests):
+            node.snapshot.backup(node.database)
+        return "?" if status == 404 and project == FOREIGN and caller in ROLES else to_cell(Reply(status, text))
+
+    rows, api = [], ApiClient("", "")
+    async with (
+        serve_on_loopback(record_request) as url,
+        Client(create_server(lambda: api, allow_writes=True)) as assistant,
+    ):
+        tools = {each.name: each for each in (await assistant.list_tools()).tools}
+        assert tools.keys() == MCP_CALLS.keys(), "Every MCP tool needs an entry in MCP_CALLS."
+        for name, tool in sorted(tools.items()):
+            outsiders = [await call(name, caller, OWN) for caller in ("anonymous", "nobody")]
+            own, foreign = [[await call(name, role, project) for role in ROLES] for project in (OWN, FOREIGN)]
+            everywhere = [await call(name, f"all-{role}", FOREIGN) for role in ROLES]
+            actions = tuple(dict.fromkeys(action for each in requests for action, _ in list_checks(each)))
+            foreign = [] if PROJECT_ACTIONS.isdisjoint(actions) else foreign
+            rows.append(format_row(f"MCP {name}", actions, outsiders, own, foreign, everywhere))
+            changes = {each["route"].operation_id for each in requests if each["method"] != "GET"} - {"planApp"}
+            if tool.annotations and tool.annotations.read_only_hint and changes:
+                problems.append(f"MCP {name} is read-only, but calls {changes}")
+    return rows
+
+
 async def test_outcomes_match_the_matrix(node: Node, pytestconfig: pytest.Config) -> None:
     operations, problems = sorted(list_operations(), key=lambda each: (each.path, each.name)), list[str]()
     assert REQUESTS.keys() <= {each.name for each in operations}
     rows = [await check_route(node, operation, problems) for operation in operations]
+    rows += await check_mcp_tools(node, problems)
     matrix = HEADER + "".join(f"{row}\n" for row in (*rows, *await check_rpcs(node)))
     if pytestconfig.getoption("update_access_matrix"):
         MATRIX.write_text(matrix)
