@@ -55,6 +55,7 @@ from api.routes import (
     events,
     exec,
     firewall,
+    graphql,
     groups,
     health,
     host,
@@ -214,6 +215,7 @@ ROUTERS = (
     *(ca.router, providers.router, reconciliation.router, secrets.router, volumes.router, workflow_replay.router),
     resource_form.router,
     change_notices.router,
+    graphql.router,
     *(usage.router, availability.router, status.router),
     *(host.router, compat_host.router, node_log.router),
     peers.router,
@@ -279,6 +281,7 @@ def create_app(context: ApiContext, authenticate: Authenticator | None = None) -
     app.state.change_feed = ChangeFeed(
         context.store, WorkflowRunMonitor(client=context.temporal, store=context.store)
     )
+    app.state.graphql = graphql.LazyServer()
     errors.install_error_handlers(app)
     # `include_router` would rebuild every route, which takes longer than the rest of startup.
     app.router.routes.extend(routes)

@@ -92,7 +92,7 @@ class AuthMiddleware:
         if scheme.lower() == "bearer" and (principal := await self.authenticate(presented.strip())):
             return principal
         if request.scope["type"] == "websocket":
-            return await self.authenticate(_read_subprotocol_token(request.scope))
+            return await self.authenticate(read_subprotocol_token(request.scope))
         if request.scope["method"] != "GET":
             return None
         if principal := await self.authenticate(request.query_params.get("token", "")):
@@ -127,7 +127,8 @@ def check_host(request: HTTPConnection, allowed_hosts: tuple[str, ...]) -> Forbi
     return Forbidden("The Host header is not allowed.", where="Host", hint=hint)
 
 
-def _read_subprotocol_token(scope: Scope) -> str:
+def read_subprotocol_token(scope: Scope) -> str:
+    """Return the token that a WebSocket offers as a subprotocol, or an empty string."""
     offered = (name for name in scope.get("subprotocols", ()) if name.startswith(_TOKEN_SUBPROTOCOL))
     encoded = next(offered, "").removeprefix(_TOKEN_SUBPROTOCOL)
     try:

@@ -5,6 +5,7 @@ After adding a route or changing a role, write the file again and review its dif
     .venv/bin/python -m pytest tests/unit/api/test_access_matrix.py -n 0 --update-access-matrix
 
 A route that names its target in the body or the query needs an entry in `REQUESTS`.
+Every GraphQL root field needs one in `graphql_calls.py`.
 Every MCP tool needs one in `MCP_CALLS`.
 """
 
@@ -41,6 +42,7 @@ from iarnet.secrets.encrypted_store import EncryptedSecretStore
 from tests.registries import OfflineRegistryClient
 from tests.task_service import add_task_service
 from tests.unit.api.conftest import BASE, TOKEN
+from tests.unit.api.graphql_calls import GRAPHQL_CALLS, call_graphql, map_root_fields
 from tests.unit.api.loopback_server import serve_on_loopback
 from tests.unit.api.two_projects import FOREIGN, MISSING, OVERRIDE, OWN, Names, create_project
 from tests.users import add_user, bearer
@@ -71,6 +73,7 @@ _GATEWAY_REQUESTS: dict[str, dict[str, Any]] = {
     **{f"GET /communication/{kind}?app": {"app": "{app}"} for kind in ("domains", "endpoints", "routes")},
 }
 REQUESTS: dict[str, dict[str, Any]] = {
+    **{f"GraphQL {name}": {"query": document} for name, document in GRAPHQL_CALLS.items()},
     **_GATEWAY_REQUESTS,
     **{operation.replace(" ", " /api/v1"): body for operation, body in _GATEWAY_REQUESTS.items()},
     "DELETE /api/v1/apps/{app}?keep_data": {"keep_data": "false"},
@@ -215,6 +218,12 @@ class Node:
         query = selection | ({} if has_body else content)
         headers = bearer(self.tokens[caller]) if caller in self.tokens else {}
         async with asyncio.timeout(120):
+            if operation.method == "GraphQL":
+                headers |= {"X-IARNet-Project": selection["project"]} if selection else {}
+                reply = Reply(*await call_graphql(self.app, self.client, content["query"], headers))
+                if path.startswith("mutation") and reply.status not in (400, 401, 403, 404):
+                    self.snapshot.backup(self.database)
+                return reply
             if operation.method == "WS":
                 return await self._open_websocket(path, query, headers)
             response = await self.client.request(
@@ -230,7 +239,7 @@ class Node:
         received, sent = asyncio.Queue[Message](), asyncio.Queue[Message]()
         received.put_nowait({"type": "websocket.connect"})
         received.put_nowait({"type": "websocket.disconnect", "code": 1000})
-        await self.app(scope, received.get, sent.put)
+        await self.app(scope | {"subprotocols": []}, received.get, sent.put)
         first = sent.get_nowait()
         if first["type"] == "websocket.http.response.start":
             return Reply(first["status"], sent.get_nowait()["body"].decode())
@@ -305,6 +314,21 @@ async def check_route(node: Node, operation: Operation, problems: list[str]) -> 
             await call(role, None)
     everywhere = [to_cell(await call(f"all-{role}", FOREIGN)) for role in ROLES]
     return format_row(operation.name, operation.actions, outsiders, own, foreign, everywhere)
+
+
+async def check_graphql_fields(node: Node, route_rows: dict[Operation, str], problems: list[str]) -> list[str]:
+    """Return a row for each root field of the served schema. Its outcomes must be those of its route."""
+    fields = await map_root_fields(node.client)
+    assert fields.keys() == GRAPHQL_CALLS.keys(), "Every GraphQL root field needs an entry in GRAPHQL_CALLS."
+    by_name = {each.name: each for each in route_rows}
+    rows = []
+    for name, route_name in sorted(fields.items()):
+        route = by_name[route_name]
+        row = await check_route(node, route._replace(method="GraphQL", path=name), problems)
+        if row.partition("GraphQL")[0] != route_rows[route].partition(route.name)[0]:
+            problems.append(f"The outcomes differ: {row}, and {route_rows[route]}")
+        rows.append(row)
+    return rows
 
 
 async def check_rpcs(node: Node) -> list[str]:
@@ -386,8 +410,9 @@ async def check_mcp_tools(node: Node, problems: list[str]) -> list[str]:
 
 async def test_outcomes_match_the_matrix(node: Node, pytestconfig: pytest.Config) -> None:
     operations, problems = sorted(list_operations(), key=lambda each: (each.path, each.name)), list[str]()
-    assert REQUESTS.keys() <= {each.name for each in operations}
+    assert {name for name in REQUESTS if not name.startswith("GraphQL")} <= {each.name for each in operations}
     rows = [await check_route(node, operation, problems) for operation in operations]
+    rows += await check_graphql_fields(node, dict(zip(operations, rows, strict=True)), problems)
     rows += await check_mcp_tools(node, problems)
     matrix = HEADER + "".join(f"{row}\n" for row in (*rows, *await check_rpcs(node)))
     if pytestconfig.getoption("update_access_matrix"):

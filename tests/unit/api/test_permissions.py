@@ -85,6 +85,8 @@ async def test_every_route_denies_a_principal_without_its_permission(guest: http
 def test_read_permissions_guard_no_write() -> None:
     for route in (route for route in ROUTES if isinstance(route, APIRoute) and route.methods != {"GET"}):
         actions = [each.action for each in list_requirements(route)]
+        if route.path == "/graphql":
+            continue  # each mutation is a request to another route
         assert is_public(route) or any(not action.endswith((".read", ".list")) for action in actions), route.path
 
 
