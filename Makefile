@@ -11,7 +11,7 @@ QUICKSTART_kubernetes = cluster.kubernetes
 
 .DEFAULT_GOAL := help
 .PHONY: help venv machine machine-down check protos quick test test-all bench chaos fuzz up down cluster cluster-down clean
-.PHONY: docs openapi web web-optional web-types build docker-build install
+.PHONY: docs openapi web web-optional web-types sdk build docker-build install
 # The virtual environment and the images build in parallel.
 MAKEFLAGS += --jobs=2
 
@@ -50,6 +50,9 @@ web-types: openapi ## the same, then regenerate web/src/api/schema.d.ts from it
 
 docs: venv ## build the documentation site in build/site
 	@.venv/bin/mkdocs build
+
+sdk: ## generate the client libraries in sdk/ (ARGS="python typescript go")
+	@$(PYTHON) setup/sdks.py $(ARGS)
 
 quick: ## run the linters and unit tests, without Docker (ARGS="-k word")
 	@$(PYTHON) setup/verify.py quick $(ARGS)
