@@ -39,9 +39,6 @@ validation:
 not_in_nav: |
   /decisions/0*.md
   /api-versioning.md
-  /how-to/connect-an-assistant.md
-  /how-to/query-with-graphql.md
-  /how-to/use-an-sdk.md
 
 nav:
   - Home:
@@ -128,6 +125,9 @@ nav:
           - how-to/track-costs.md
           - how-to/audit-a-node.md
       - Integrate and extend:
+          - how-to/use-an-sdk.md
+          - how-to/query-with-graphql.md
+          - how-to/connect-an-assistant.md
           - how-to/start-from-temporal.md
           - how-to/analysis-as-a-service.md
           - how-to/add-a-resource-type.md

@@ -27,7 +27,7 @@ def is_defined(node_id: str) -> bool:
 def test_every_row_names_existing_tests(document: Path, heading: str, column: int) -> None:
     rows = read_rows(document, heading)
     assert len(rows) > 20
-    named = [(row[0], test.strip("`")) for row in rows if row[0] != "IAR-18" for test in row[column].split("<br>")]
+    named = [(row[0], test.strip("`")) for row in rows for test in row[column].split("<br>")]
     assert [(row, test) for row, test in named if "::test_" not in test or not is_defined(test)] == []
 
 

@@ -55,3 +55,9 @@ def test_unlisted_page_and_broken_links_fail_the_build(tmp_path: Path) -> None:
 
     assert (done.returncode, "3 warnings" in done.stdout + done.stderr) == (1, True), done.stderr
     assert [problem for problem in ("unlisted.md", "#absent", "gone.py") if problem not in done.stderr] == []
+
+
+def test_home_page_links_every_guide_in_the_navigation() -> None:
+    guides = re.findall(r"^ +- (how-to/\S+)$", (ROOT / "mkdocs.yml").read_text(), re.MULTILINE)
+    assert len(guides) > 50
+    assert re.findall(r"\]\((how-to/\S+)\)", (ROOT / "docs" / "index.md").read_text()) == guides
