@@ -24,7 +24,6 @@ from iarnet.analysis.ecosystems.node.entry_points import (
     process_from_command,
     process_from_monorepo_app,
     resolve_package_script,
-    restrict_listeners_to_command,
 )
 from iarnet.analysis.ecosystems.node.frameworks import (
     DOCS_GENERATORS,
@@ -116,7 +115,6 @@ class NodeDetector:
             process = find_main_process(files, project, framework, facts, evidence)
         if process is None:
             return _library_profile(files, project, framework, facts, evidence)
-        restrict_listeners_to_command(files, project, facts, process.command)
         process = select_listeners(files, project, process, facts)
         profile = _service_profile(files, project, framework, facts, process, evidence)
         workers = () if start else tuple(_worker_profiles(files, project, facts, process))

@@ -16,7 +16,6 @@ from iarnet.analysis.ecosystems.entry_ranking import (
     find_reachable_files,
     has_entry_name,
     is_auxiliary_file,
-    restrict_listeners,
     select_entry_point,
 )
 from iarnet.analysis.ecosystems.evidence import EvidenceCollector
@@ -100,16 +99,6 @@ def _find_started_file(files: RepoFiles, root: str, command: str) -> str | None:
     words = split_command(command)
     paths = (join_path(root, normpath(word)) for word in words[1:] if words[0] in ("node", "tsx", "bun"))
     return next((path for path in paths if path.endswith(SCRIPT_SUFFIXES) and files.exists(path)), None)
-
-
-def restrict_listeners_to_command(
-    files: RepoFiles, project: NodeProject, facts: SourceScanResult, command: str
-) -> None:
-    """Drop the listeners of the package's other programs, if the command names the file that it runs."""
-    if len({each.file for each in facts.listeners}) > 1 and (
-        path := _find_started_file(files, project.root, command)
-    ):
-        restrict_listeners(facts, _list_entry_points(files, project, facts), path)
 
 
 def process_from_command(project: NodeProject, start: str) -> NodeProcess:
