@@ -222,12 +222,28 @@ def add_startup_steps(
         return process.start
     start = migration_commands.prepend_migration(
         process.start,
-        find_migration_command(files, root, process, dependencies),
+        find_migration_command(files, root, process, dependencies) or _find_main_block_setup(files, root, process),
         migration_commands.read_procfile_text(files, root),
     )
     if process.framework != "django" or not _has_static_root(modules):
         return start
     return f"python manage.py collectstatic --noinput; {start}"
+
+
+def _find_main_block_setup(files: RepoFiles, root: str, process: PythonProcess) -> str:
+    """Return a command that runs a Flask module's main block if it creates the tables, because gunicorn skips it."""
+    script = strip_root_prefix(root, process.file)
+    is_imported = process.framework == "flask" and process.start.startswith("gunicorn") and "/" not in script
+    block = (files.text(process.file) or "").partition("\nif __name__")[2] if is_imported and script else ""
+    if not _TABLE_CREATION.search(block) or "drop_all" in block:
+        return ""
+    if re.findall(r"(\w{1,40})\.(?:run|start)\(|serve\(", block) != ["app"]:
+        return ""
+    # With this variable, `app.run()` returns at once.
+    return f"FLASK_RUN_FROM_CLI=true python {shlex.quote(script)}"
+
+
+_TABLE_CREATION = re.compile(r"^[ \t]{1,20}(?:\w{1,40}\.)?create_all\(", re.MULTILINE)
 
 
 def strip_package_manager_run(command: str) -> str:

@@ -37,6 +37,7 @@ _DEPENDENCY_CAPS = (  # package, its first version that works with current depen
 
 _REMOVED_APIS = (  # a removed API, and the last versions that have it
     (re.compile(r"\.create_all\(\s{0,9}app\s{0,9}="), "flask-sqlalchemy<=2.99"),
+    (re.compile(r"\nif __name__[^\n]{0,40}\s{1,20}db\.create_all\(\)"), "flask-sqlalchemy<=2.99"),
     (re.compile(r"\.before_first_request\b|\bflask\.json import JSONEncoder"), "flask<=2.2.99"),
     (re.compile(r"\bfrom flask import [^\n]{0,200}\b(?:Markup|escape)\b"), "flask<=2.2.99"),
     (re.compile(r"\bopenai\.(?:ChatCompletion|Completion|Embedding|Image)\."), "openai<=0.28.99"),

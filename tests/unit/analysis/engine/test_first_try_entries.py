@@ -291,3 +291,24 @@ def test_framework_that_is_imported_in_a_function_is_installed() -> None:
     (component,) = analyze_files(files).components
     assert component.build
     assert re.search(r'"pip", "install", "django"', component.build.dockerfile_inline or "")
+
+
+@pytest.mark.parametrize(
+    ("block", "is_run"),
+    [
+        ("with app.app_context():\n        db.create_all()\n    app.run()", True),
+        ("db.create_all()\n    app.run(debug=True)", True),
+        ("app.run()", False),
+        ("db.drop_all()\n    db.create_all()\n    app.run()", False),
+        ("db.create_all()\n    thread.start()\n    app.run()", False),
+        ("db.create_all()\n    serve(app)", False),
+    ],
+)
+def test_main_block_that_only_creates_tables_runs_before_gunicorn(block: str, is_run: bool) -> None:
+    (component,) = analyze_files(
+        REQUIREMENTS | {"app.py": f"{FLASK}if __name__ == '__main__':\n    {block}\n"}
+    ).components
+    assert component.build
+    dockerfile = component.build.dockerfile_inline or ""
+    assert "gunicorn" in dockerfile
+    assert ("FLASK_RUN_FROM_CLI=true python app.py" in dockerfile) is is_run
