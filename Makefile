@@ -2,6 +2,7 @@
 PYTHON ?= python3
 APP ?=
 ARGS ?=
+BASE ?=
 IMAGE ?= iarnet:latest
 PREFIX ?= /usr/local
 PROVIDER ?= docker
@@ -12,6 +13,7 @@ QUICKSTART_kubernetes = cluster.kubernetes
 .DEFAULT_GOAL := help
 .PHONY: help venv machine machine-down check protos quick test test-all bench chaos fuzz up down cluster cluster-down clean
 .PHONY: docs openapi web web-optional web-types sdk build docker-build install
+.PHONY: api-check api-baseline
 # The virtual environment and the images build in parallel.
 MAKEFLAGS += --jobs=2
 
@@ -53,6 +55,12 @@ docs: venv ## build the documentation site in build/site
 
 sdk: ## generate the client libraries in sdk/ (ARGS="python typescript go")
 	@$(PYTHON) setup/sdks.py $(ARGS)
+
+api-check: ## find breaking changes in the OpenAPI document and the protos (BASE=<git ref>)
+	@$(PYTHON) setup/api_compatibility.py check $(BASE)
+
+api-baseline: ## make the current API the baseline of api-check
+	@$(PYTHON) setup/api_compatibility.py baseline
 
 quick: ## run the linters and unit tests, without Docker (ARGS="-k word")
 	@$(PYTHON) setup/verify.py quick $(ARGS)

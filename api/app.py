@@ -14,9 +14,11 @@ from api import errors
 from api.access import Authenticator, create_authenticator
 from api.console.middleware import ConsoleMiddleware
 from api.context import ApiContext
+from api.idempotency import declare_idempotency_keys
 from api.middleware.audit import AuditMiddleware
 from api.middleware.auth import AuthMiddleware
 from api.middleware.body_limit import BodyLimitMiddleware
+from api.middleware.idempotency import IdempotencyMiddleware
 from api.middleware.request_log import RequestLogMiddleware
 from api.middleware.stream_revocation import StreamRevocationMiddleware
 from api.middleware.temporal_ui import TemporalUiMiddleware
@@ -274,6 +276,7 @@ def create_app(context: ApiContext, authenticate: Authenticator | None = None) -
             Middleware(
                 BodyLimitMiddleware, path_limits=codec.BODY_LIMITS | task_files.BODY_LIMITS | push.BODY_LIMITS
             ),
+            Middleware(IdempotencyMiddleware, routes=routes),
         ],
     )
     app.state.context = context
@@ -305,6 +308,7 @@ def build_openapi() -> dict[str, Any]:
     for operation in (operation for methods in schema["paths"].values() for operation in methods.values()):
         if any(parameter["name"] == "project" for parameter in operation.get("parameters", ())):
             operation["responses"].setdefault(str(NotFound.status), missing_project)
+    declare_idempotency_keys(schema, routes)
     return tighten_openapi_schema(schema)
 
 

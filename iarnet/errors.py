@@ -7,7 +7,7 @@ IarnetError
 │   ├── InvalidInput
 │   │   └── InvalidCertificate 422, InvalidJoinToken
 │   ├── InvalidConfig, InvalidUrl, InvalidComponent, WrongWorkflowId
-│   ├── NothingToRun 422, DependencyCycle 422, MissingVariable 422
+│   ├── NothingToRun 422, DependencyCycle 422, MissingVariable 422, IdempotencyKeyReused 422
 │   └── PayloadTooLarge 413
 ├── Unauthorized 401
 ├── Forbidden 403
@@ -16,7 +16,7 @@ IarnetError
 ├── Conflict 409
 │   └── AlreadyExists, ChangeInProgress, PortTaken, SpecMismatch, StaleEpoch, VolumeUnavailable,
 │       StopUnconfirmed, ConfirmationRequired, ClockSkew, ProtocolMismatch, MembershipRevoked, RunOverlap,
-│       RolloutRefused
+│       RolloutRefused, RequestInProgress, RequestOutcomeUnknown
 ├── SourceError 502 (retryable)
 │   └── RepositoryNotFound 404, RefNotFound 404, AccessDenied 403, SourceTooLarge 413
 ├── BuildFailed 422
@@ -148,6 +148,12 @@ class MissingVariable(BadRequest):
     status = 422
 
 
+class IdempotencyKeyReused(BadRequest):
+    """An idempotency key was used for a different request."""
+
+    status = 422
+
+
 class WrongWorkflowId(BadRequest):
     """A workflow was started without the ID that serves as its lock."""
 
@@ -195,6 +201,14 @@ class AlreadyExists(Conflict):
 
 class ChangeInProgress(Conflict):
     """Another change of the app is running."""
+
+
+class RequestInProgress(Conflict):
+    """The first request with an idempotency key has not finished."""
+
+
+class RequestOutcomeUnknown(Conflict):
+    """The first request with an idempotency key failed or was interrupted, and may have taken effect."""
 
 
 class RunOverlap(Conflict):

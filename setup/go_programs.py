@@ -2,6 +2,7 @@
 
 `pebble` is an ACME server with a DNS server. `temporal` is Temporal's full server, which supports PostgreSQL, and its
 schema tool; it takes about seven minutes to build and only `make test-all` needs it.
+`oasdiff` compares OpenAPI documents.
 """
 
 import hashlib
@@ -11,7 +12,9 @@ from types import MappingProxyType
 
 from paths import Stopwatch, cache_directory, exclusive_lock, print_progress, run_logged
 
-PROGRAMS = MappingProxyType({"pebble": {}, "temporal": {"server": "temporal-server", "sql": "temporal-sql-tool"}})
+PROGRAMS = MappingProxyType(
+    {"oasdiff": {}, "pebble": {}, "temporal": {"server": "temporal-server", "sql": "temporal-sql-tool"}}
+)
 """Source directory -> binaries to rename after the build."""
 
 BUILD_SECONDS = 1800

@@ -9,6 +9,7 @@ from fastapi import APIRouter, Body, Query, Response
 from api.context import ApiContext
 from api.deps import ContextDep
 from api.errors import error_responses
+from api.idempotency import IdempotencyKeyDep
 from api.permissions import PrincipalDep, ProjectDep, VisibleProjectsDep, require
 from api.routes.tasks import TasksDep
 from api.schemas.allocations import (
@@ -49,11 +50,12 @@ async def request_allocation(
     tasks: TasksDep,
     principal: PrincipalDep,
     project: ProjectDep,
+    key: IdempotencyKeyDep,
     response: Response,
 ) -> ResourceAllocation:
     """Queue a request for capacity. One that can never fit is refused."""
     terms = AllocationTerms(
-        request_id=body.request_id or token_hex(16),
+        request_id=key or token_hex(16),
         task_type=body.task_type,
         timeout_s=body.timeout_secs,
         duration_s=body.duration_secs,

@@ -5,6 +5,7 @@ from typing import Annotated
 from fastapi import APIRouter, Body, Depends, Query
 
 from api.errors import error_responses
+from api.idempotency import IdempotencyKeyDep
 from api.permissions import PrincipalDep, ProjectDep, VisibleProjectsDep, require
 from api.routes.tasks import TasksDep
 from iarnet.errors import AlreadyExists, Conflict, InsufficientCapacity, NotFound, PortTaken, QuotaExceeded
@@ -54,9 +55,10 @@ async def create_claim(
     claims: ClaimsDep,
     principal: PrincipalDep,
     project: ProjectDep,
+    key: IdempotencyKeyDep,
 ) -> Claim:
     """Queue a container that is kept running until it is released. One that can never fit is refused."""
-    return await claims.create(submission.spec, principal.name, submission.idempotency_key, project=project)
+    return await claims.create(submission.spec, principal.name, key, project=project)
 
 
 @router.get(

@@ -10,6 +10,7 @@ from fastapi.sse import ServerSentEvent
 from api.access import authorize
 from api.deps import ContextDep
 from api.errors import error_responses
+from api.idempotency import IdempotencyKeyDep
 from api.permissions import PrincipalDep, ProjectDep, VisibleProjectsDep, require
 from api.schemas.requests import PlainText
 from api.streaming.sse import sse_openapi_responses, sse_response
@@ -97,10 +98,11 @@ async def submit_tasks(
     tasks: TasksDep,
     principal: PrincipalDep,
     project: ProjectDep,
+    key: IdempotencyKeyDep,
 ) -> TaskList:
     """Queue tasks, all or none, and return one for each element of each array. One that can never fit is refused."""
     authorize_specs(principal, submission.tasks, project)
-    return TaskList(tasks=await tasks.submit(submission, principal.name, project))
+    return TaskList(tasks=await tasks.submit(submission, principal.name, project, key=key))
 
 
 @router.get(

@@ -13,7 +13,7 @@ from iarnet.models.devices import DeviceCounts, DeviceGrant, DeviceNeeds, ModelN
 from iarnet.models.project import ProjectName
 from iarnet.models.provider import ProviderInfo
 from iarnet.models.resources import MIB
-from iarnet.models.task import IdempotencyKey, Task, TaskError, TaskResources, TaskSpec
+from iarnet.models.task import Task, TaskError, TaskResources, TaskSpec
 from iarnet.planning.allocation_lifecycle import AllocationStatus, derive_status, get_terms
 
 _PRIORITIES = {"low": -100, "normal": 0, "high": 100, "critical": 200}
@@ -58,7 +58,6 @@ class ResourceRequest(Value):
     """A request for capacity.
 
     Attributes:
-        request_id: Repeating a request with the same ID returns the first one's allocation.
         task_type: Describes the work, for listings.
         priority: As for tasks. The names stand for -100, 0, 100 and 200.
         preemptible: Whether a higher priority may take its capacity, which stops the work in it.
@@ -66,7 +65,6 @@ class ResourceRequest(Value):
         duration_secs: How long the capacity is held, unless the allocation is renewed or released.
     """
 
-    request_id: IdempotencyKey | None = None
     name: ComponentName | None = None
     required_resources: ResourceRequirements = ResourceRequirements()
     task_type: Annotated[str, StringConstraints(pattern=r"^[^\x00-\x1f\x7f]*$", max_length=64)] = ""

@@ -8,7 +8,7 @@ from iarnet.errors import InvalidInput
 from iarnet.models.base import STRICT_NUMBER, ComponentName, StrictBoolean, Timestamp, Value
 from iarnet.models.component import EnvName
 from iarnet.models.resources import MIB
-from iarnet.models.task import MAX_TIMEOUT_S, IdempotencyKey, Task, TaskId, TaskSpec, TaskState
+from iarnet.models.task import MAX_TIMEOUT_S, Task, TaskId, TaskSpec, TaskState
 from iarnet.models.workload import WorkloadType
 
 CompatTaskStatus = Literal["pending", "running", "completed", "failed", "stopped"]
@@ -41,7 +41,6 @@ class CompatTaskBody(Value):
     retries: Annotated[int, Field(ge=0, le=20), STRICT_NUMBER] = 0
     priority: Annotated[int, Field(ge=-1000, le=1000), STRICT_NUMBER] = 0
     cleanup: StrictBoolean | None = None
-    idempotency_key: IdempotencyKey | None = None
 
     def to_spec(self) -> TaskSpec:
         """Convert the body to a spec. Raises `InvalidInput`."""

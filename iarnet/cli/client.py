@@ -1,11 +1,12 @@
 """HTTP client for a node's API."""
 
 import json
+import re
 import ssl
 import time
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import closing, contextmanager
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import IO, TYPE_CHECKING, Any
 from urllib.parse import quote, urlsplit
@@ -46,6 +47,15 @@ class ApiClient:
     project: str | None = None
     session: "SessionTokens | None" = None
     notify: Callable[[str], None] = lambda _: None
+    idempotency_key: str | None = None
+
+    def with_idempotency_key(self, key: str | None) -> "ApiClient":
+        """Return a client for one request, which the node performs at most once. Raises `InvalidInput`."""
+        # httpx would report a value that is illegal in a header as a transport error.
+        if key is not None and not re.fullmatch(r"[!-~]{1,200}", key):
+            hint = "Use 1 to 200 ASCII characters without spaces."
+            raise InvalidInput("The idempotency key is invalid.", where="--idempotency-key", hint=hint)
+        return replace(self, idempotency_key=key)
 
     def call_auth(self, method: str, *path: str, body: Any = None) -> Any:
         """Send a request to a path under `/api/auth` and return the decoded JSON, if any."""
@@ -189,7 +199,11 @@ class ApiClient:
         return self.session.get_token(rejected) if self.session else self.token
 
     def _create_headers(self, token: str) -> dict[str, str]:
-        headers = {"Authorization": token and f"Bearer {token}", "X-IARNet-Project": self.project}
+        headers = {
+            "Authorization": token and f"Bearer {token}",
+            "X-IARNet-Project": self.project,
+            "Idempotency-Key": self.idempotency_key,
+        }
         return {name: value for name, value in headers.items() if value}
 
     def _client(self, read_s: float) -> httpx.Client:

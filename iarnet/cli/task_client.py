@@ -46,7 +46,7 @@ class TaskClient:
         import httpx
 
         def post(client: "ApiClient") -> list[Task]:
-            found = client.post("tasks", body={"tasks": specs, "idempotency_key": key})
+            found = client.with_idempotency_key(key).post("tasks", body={"tasks": specs})
             return [Task.model_validate(task, extra="ignore") for task in found["tasks"]]
 
         try:

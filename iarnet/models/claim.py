@@ -8,7 +8,7 @@ from iarnet.models.base import Timestamp, Value, WorkflowRequest
 from iarnet.models.claim_state import ClaimEnding, ClaimEndpoint, ClaimOptions
 from iarnet.models.devices import DeviceGrant
 from iarnet.models.project import DEFAULT_PROJECT, ProjectName
-from iarnet.models.task import IdempotencyKey, TaskAttempt, TaskError, TaskId, TaskSpec
+from iarnet.models.task import TaskAttempt, TaskError, TaskId, TaskSpec
 
 ClaimPhase = Literal["Pending", "Scheduled", "Running", "Terminating", "Failed", "Released"] | ClaimEnding
 """`Pending` waits for capacity, and `Scheduled` holds it. `Failed` and the phases after it are final."""
@@ -46,10 +46,9 @@ class ClaimSpec(ClaimOptions):
 
 
 class ClaimSubmission(Value):
-    """A new claim. Repeating it with the same `idempotency_key` returns the first one, as long as that exists."""
+    """A new claim."""
 
     spec: ClaimSpec
-    idempotency_key: IdempotencyKey | None = None
 
 
 class ClaimStatus(Value):

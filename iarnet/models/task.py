@@ -28,7 +28,6 @@ PREEMPTED_CODE = "Preempted"
 GANG_FAILED_CODE = "GangMemberFailed"
 
 TaskId = Annotated[str, StringConstraints(pattern=r"^[a-z0-9]{1,32}$"), Field(examples=["3f9a1c07be52"])]
-IdempotencyKey = Annotated[str, StringConstraints(pattern=r"^[!-~]{1,200}$")]
 TaskKind = Literal["task", "claim", "allocation"]
 """A `task` runs to completion, a `claim` is a container that is kept running, and an `allocation` has no instance."""
 TaskOutcome = Literal["succeeded", "failed", "timed_out", "stopped", "lost"]
@@ -170,13 +169,9 @@ _INAPPLICABLE_FIELDS: dict[WorkloadType, tuple[str, ...]] = {
 
 
 class TaskSubmission(Value):
-    """Tasks that are accepted or refused together.
-
-    Repeating a submission with the same `idempotency_key` returns the tasks of the first one, as long as they exist.
-    """
+    """Tasks that are accepted or refused together."""
 
     tasks: tuple[TaskSpec, ...] = Field(min_length=1, max_length=MAX_SUBMISSION_SIZE)
-    idempotency_key: IdempotencyKey | None = None
 
 
 class TaskError(Value):

@@ -127,6 +127,14 @@ class SecretStore(Protocol):
         """
         ...
 
+    def encrypt(self, data: bytes, purpose: str) -> bytes:
+        """Encrypt data that is stored elsewhere. The result differs each time, and is valid only for `purpose`."""
+        ...
+
+    def decrypt(self, ciphertext: bytes, purpose: str) -> bytes:
+        """Reverse `encrypt`. Raises `InvalidConfig` for another key or purpose."""
+        ...
+
     def redact(self, text: str) -> str:
         """Replace every secret value that this process has read or written with `***`."""
         ...

@@ -155,6 +155,21 @@ class EncryptedSecretStore:
         secret = await self.get(env.secret)
         return secret if env.value is None else env.value.replace(_PLACEHOLDER, secret)
 
+    def encrypt(self, data: bytes, purpose: str) -> bytes:
+        """Return a random nonce and the ciphertext."""
+        # No secret's name starts with a slash, so this ciphertext cannot pass for a secret's.
+        nonce = os.urandom(_NONCE_BYTES)
+        return nonce + self._cipher.encrypt(nonce, data, f"/{purpose}".encode())
+
+    def decrypt(self, ciphertext: bytes, purpose: str) -> bytes:
+        """Reverse `encrypt`. Raises `InvalidConfig`."""
+        try:
+            return self._cipher.decrypt(ciphertext[:_NONCE_BYTES], ciphertext[_NONCE_BYTES:], f"/{purpose}".encode())
+        except (InvalidTag, ValueError):
+            message = f"The record {purpose} was encrypted with a different key, or is corrupted."
+            hint = "Use the same key file in all processes that share the database."
+            raise InvalidConfig(message, where="secrets.key_file", hint=hint) from None
+
     def redact(self, text: str) -> str:
         """Mask known values of six or more characters, their URL-encoded forms and their long lines."""
         if self._pattern is None and self._known_values:

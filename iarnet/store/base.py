@@ -54,6 +54,7 @@ from iarnet.store.environment_repository import EnvironmentRepository
 from iarnet.store.firewall_repository import FirewallRepository
 from iarnet.store.group_repository import GroupRepository
 from iarnet.store.history_repository import HistoryRepository
+from iarnet.store.idempotency_repository import IdempotencyRepository
 from iarnet.store.job_repository import JobRepository
 from iarnet.store.move_repository import MoveRepository, VolumeHelperRepository
 from iarnet.store.project_repository import ProjectRepository, RoleBindingRepository
@@ -1056,6 +1057,10 @@ class Store(Protocol):
     @property
     def backup_policies(self) -> BackupPolicyRepository:
         """Backup targets and schedules."""
+
+    @property
+    def idempotency_keys(self) -> IdempotencyRepository:
+        """The requests that had an idempotency key."""
 
     @property
     def jobs(self) -> JobRepository:

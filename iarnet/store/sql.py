@@ -26,6 +26,7 @@ from iarnet.store.events import SqlEventRepository
 from iarnet.store.firewall import SqlFirewallRepository
 from iarnet.store.groups import SqlGroupRepository
 from iarnet.store.history import SqlHistoryRepository
+from iarnet.store.idempotency_keys import SqlIdempotencyRepository
 from iarnet.store.input_claims import SqlInputClaimRepository
 from iarnet.store.installation import SqlInstallationRepository
 from iarnet.store.instances import SqlInstanceRepository
@@ -112,6 +113,7 @@ class SqlStore:
         self.firewall = SqlFirewallRepository(database)
         self.services = SqlServiceRepository(database)
         self.domains = SqlDomainRepository(database)
+        self.idempotency_keys = SqlIdempotencyRepository(database, clock)
         self.input_claims = SqlInputClaimRepository(database)
         self.installation = SqlInstallationRepository(database)
         self.secrets = SqlSecretRepository(database, clock)

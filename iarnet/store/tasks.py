@@ -204,7 +204,7 @@ def insert_tasks(connection: Connection, submitted: Sequence[Task], now: datetim
         if any((each.fingerprint, each.project) != (submitted[0].fingerprint, project) for each in existing):
             raise AlreadyExists(
                 f"The idempotency key was used for a different submission, which includes task {existing[0].id}.",
-                where="idempotency_key",
+                where="Idempotency-Key",
                 hint="Use a new key, or repeat the first submission exactly.",
             )
         return existing

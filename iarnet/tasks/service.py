@@ -51,8 +51,10 @@ class TaskService:
         self.allocations = AllocationService(self.store, self.clock)
         self.on_claim_change: Callable[[], None] = lambda: None
 
-    async def submit(self, submission: TaskSubmission, actor: str, project: str = DEFAULT_PROJECT) -> list[Task]:
-        """Queue the tasks of a submission, or return those of an earlier one with the same idempotency key.
+    async def submit(
+        self, submission: TaskSubmission, actor: str, project: str = DEFAULT_PROJECT, *, key: str | None = None
+    ) -> list[Task]:
+        """Queue the tasks of a submission, or return those of an earlier one with the same idempotency `key`.
 
         Raises:
             InsufficientCapacity: A task can never fit.
@@ -61,8 +63,7 @@ class TaskService:
             InvalidInput: A name is used twice, or a secret is reserved.
             AlreadyExists: The key was used for a different submission.
         """
-        key = submission.idempotency_key or token_hex(16)
-        rows = expand_submission(submission.tasks, key, actor, self.clock(), project)
+        rows = expand_submission(submission.tasks, key or token_hex(16), actor, self.clock(), project)
         return await self.enqueue(submission.tasks, rows)
 
     async def submit_with_id(self, task_id: str, spec: TaskSpec, actor: str) -> Task:

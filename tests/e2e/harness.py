@@ -226,8 +226,8 @@ class NodeProcess:
         )
         return CommandResult(done.returncode, done.stdout, done.stderr)
 
-    def api(self, method: str, path: str, body: Any = None) -> httpx.Response:
-        return HTTP.request(method, f"{self.url}{path}", json=body, headers=self._headers)
+    def api(self, method: str, path: str, body: Any = None, headers: dict[str, str] | None = None) -> httpx.Response:
+        return HTTP.request(method, f"{self.url}{path}", json=body, headers=self._headers | (headers or {}))
 
     @property
     def _headers(self) -> dict[str, str]:

@@ -16,9 +16,10 @@ def describe_script(script: str, **fields: Any) -> dict[str, Any]:
     return {"image": IMAGE, "command": ["sh", "-c", script], "resources": resources} | fields
 
 
-def submit(node: NodeProcess, *specs: dict[str, Any], **fields: Any) -> list[str]:
+def submit(node: NodeProcess, *specs: dict[str, Any], idempotency_key: str = "") -> list[str]:
     """Submit tasks and return their IDs."""
-    answer = node.api("POST", "/api/v1/tasks", {"tasks": specs, **fields})
+    headers = {"Idempotency-Key": idempotency_key} if idempotency_key else None
+    answer = node.api("POST", "/api/v1/tasks", {"tasks": specs}, headers)
     assert answer.status_code == 202, answer.text
     return [task["id"] for task in answer.json()["tasks"]]
 

@@ -6,6 +6,7 @@ from fastapi import APIRouter, Body, Query
 
 from api.deps import ContextDep
 from api.errors import error_responses
+from api.idempotency import IdempotencyKeyDep
 from api.permissions import PrincipalDep, ProjectDep, VisibleProjectsDep, require
 from api.routes.tasks import TasksDep, authorize_output, authorize_specs
 from api.schemas.compat_task import CompatTask, CompatTaskBody, CompatTaskLog, to_compat_task
@@ -41,11 +42,12 @@ async def create_task(
     tasks: TasksDep,
     principal: PrincipalDep,
     project: ProjectDep,
+    key: IdempotencyKeyDep,
 ) -> CompatTask:
     """Queue a task. One that can never fit is refused."""
-    submission = TaskSubmission(tasks=(body.to_spec(),), idempotency_key=body.idempotency_key)
+    submission = TaskSubmission(tasks=(body.to_spec(),))
     authorize_specs(principal, submission.tasks, project)
-    return to_compat_task((await tasks.submit(submission, principal.name, project))[0])
+    return to_compat_task((await tasks.submit(submission, principal.name, project, key=key))[0])
 
 
 @router.get(

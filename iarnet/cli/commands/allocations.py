@@ -126,14 +126,14 @@ def create_allocation(
         "max_price": None if max_price is None else require_price(max_price),
     }
     body = merge_fields(
-        {"request_id": idempotency_key, "name": name, "task_type": task_type, "priority": priority},
+        {"name": name, "task_type": task_type, "priority": priority},
         {
             "timeout_secs": _parse_seconds(timeout, "--timeout"),
             "duration_secs": _parse_seconds(duration, "--duration"),
         },
         {"required_resources": needs, "placement": placement, "preemptible": preemptible},
     )
-    allocation = session.client.post("allocations", body=body)
+    allocation = session.client.with_idempotency_key(idempotency_key).post("allocations", body=body)
     _print_allocation(session, allocation if detach else _wait_until_active(session, allocation))
 
 

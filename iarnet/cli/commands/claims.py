@@ -71,7 +71,7 @@ def create_claim(
         "ttl_s": _parse_duration_option(ttl, "--ttl"),
         "idle_timeout_s": _parse_duration_option(idle_timeout, "--idle-timeout"),
     }
-    claim = _parse_claim(session.client.post("claims", body={"spec": spec, "idempotency_key": idempotency_key}))
+    claim = _parse_claim(session.client.with_idempotency_key(idempotency_key).post("claims", body={"spec": spec}))
     if detach:
         session.output.print_result(claim, claim.id)
     else:

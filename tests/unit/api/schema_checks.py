@@ -1,5 +1,7 @@
 """Custom Schemathesis check. The Schemathesis CLI loads this module as a hook."""
 
+from typing import Any
+
 import schemathesis
 from schemathesis import Case, CheckContext, GenerationMode, Response
 
@@ -14,3 +16,12 @@ def valid_request_passes_validation(ctx: CheckContext, response: Response, case:
     problem = response.json()
     is_schema_error = problem["where"].split(".")[0] in PARTS and "Value error" not in problem["detail"]
     assert not is_schema_error, f"the schema allows this request: {problem['detail']}"
+
+
+@schemathesis.hook
+def before_load_schema(context: schemathesis.HookContext, raw_schema: dict[str, Any]) -> None:
+    """Generate no idempotency keys. They would collide, and a replay may describe a deleted object."""
+    for operation in (each for methods in raw_schema["paths"].values() for each in methods.values()):
+        operation["parameters"] = [
+            each for each in operation.get("parameters", ()) if each["name"] != "Idempotency-Key"
+        ]

@@ -16,7 +16,8 @@ CONTAINER = {"image": "busybox:stable", "command": ["sleep", "86400"]}
 
 
 async def create(client: httpx.AsyncClient, key: str | None = None, **fields: Any) -> httpx.Response:
-    return await client.post(CLAIMS, json={"spec": {"container": CONTAINER} | fields, "idempotency_key": key})
+    headers = {"Idempotency-Key": key} if key else {}
+    return await client.post(CLAIMS, json={"spec": {"container": CONTAINER} | fields}, headers=headers)
 
 
 async def test_documented_route_shows_each_phase(client: httpx.AsyncClient, shop: ApiContext) -> None:
@@ -38,8 +39,8 @@ async def test_documented_route_shows_each_phase(client: httpx.AsyncClient, shop
 
 
 async def test_claims_and_tasks_have_separate_routes(client: httpx.AsyncClient, shop: ApiContext) -> None:
-    claim_id = (await create(client, "key")).json()["id"]
-    submitted = await client.post("/api/v1/tasks", json={"tasks": [CONTAINER], "idempotency_key": "key"})
+    claim_id = (await create(client)).json()["id"]
+    submitted = await client.post("/api/v1/tasks", json={"tasks": [CONTAINER]})
     task_id = submitted.json()["tasks"][0]["id"]
     assert [each["id"] for each in (await client.get("/api/v1/tasks")).json()["tasks"]] == [task_id]
     assert [each["id"] for each in (await client.get(CLAIMS)).json()["claims"]] == [claim_id]
@@ -57,7 +58,7 @@ async def test_released_claim_is_kept_until_it_is_removed(client: httpx.AsyncCli
 
 async def test_idempotency_key_covers_the_options(client: httpx.AsyncClient) -> None:
     first, again, changed = [await create(client, "key", ttl_s=ttl_s) for ttl_s in (60, 60, 90)]
-    assert (again.json(), changed.json()["code"]) == (first.json(), "AlreadyExists")
+    assert (again.json(), changed.json()["code"]) == (first.json(), "IdempotencyKeyReused")
 
 
 @pytest.mark.parametrize(

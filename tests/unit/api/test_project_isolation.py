@@ -129,8 +129,10 @@ async def test_foreign_ids_in_a_body_look_missing(member: Member, attacker: str)
 
 
 async def test_idempotency_keys_and_template_names_are_per_project(member: Member) -> None:
-    both, body = member("red,blue"), {"tasks": [TASK], "idempotency_key": "once"}
-    red, blue, again = [(await post(both, f"/tasks?project={p}", body))["tasks"][0] for p in ("red", "blue", "red")]
+    both, body = member("red,blue"), {"tasks": [TASK]}
+    key = {"Idempotency-Key": "once"}
+    responses = [await both.post(f"/tasks?project={p}", json=body, headers=key) for p in ("red", "blue", "red")]
+    red, blue, again = [each.json()["tasks"][0] for each in responses]
     assert (red["project"], blue["project"], red["id"] == again["id"] != blue["id"]) == ("red", "blue", True)
     for project in ("red", "default"):
         template = {"spec": TASK | {"command": [project]}}

@@ -28,7 +28,7 @@ def test_request_is_idempotent_and_bounds_its_members_until_it_is_released(call:
     assert (allocation["status"], allocation["duration_secs"]) == ("pending", 7200)
     assert (held["cpu_cores"], held["memory_mb"], allocation["placement"]["data"]) == (1.25, 64, ["llama"])
     assert run(call, f"{create} --duration 2h")["allocation_id"] == id
-    assert "different submission" in refuse(call, f"{create} --duration 3h")
+    assert "different request" in refuse(call, f"{create} --duration 3h")
     assert run(call, "tasks ls")["tasks"] == []
 
     assert "memory 256Mi requested, 64Mi allocated" in refuse(call, f"run -d --allocation {id} busybox")

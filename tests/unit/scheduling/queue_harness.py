@@ -77,7 +77,7 @@ class QueueHarness:
     async def submit(self, *specs: TaskSpec) -> list[str]:
         limited = tuple(spec.model_copy(update={"timeout_s": _TIMEOUT_S}) for spec in specs)
         key = f"tasks-{len(await self.store.tasks.list_tasks())}"
-        return [t.id for t in await self.service.submit(TaskSubmission(tasks=limited, idempotency_key=key), "test")]
+        return [t.id for t in await self.service.submit(TaskSubmission(tasks=limited), "test", key=key)]
 
     async def submit_claim(self, spec: TaskSpec) -> str:
         key = str(len(await self.store.tasks.list_tasks()))

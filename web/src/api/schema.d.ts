@@ -8502,12 +8502,10 @@ export interface components {
         };
         /**
          * ClaimSubmission
-         * @description A new claim. Repeating it with the same `idempotency_key` returns the first one, as long as that exists.
+         * @description A new claim.
          */
         ClaimSubmission: {
             spec: components["schemas"]["ClaimSpecInput"];
-            /** Idempotency Key */
-            idempotency_key?: string | null;
         };
         /**
          * CodecPayload
@@ -9650,8 +9648,6 @@ export interface components {
             priority?: number;
             /** Cleanup */
             cleanup?: boolean | null;
-            /** Idempotency Key */
-            idempotency_key?: string | null;
         };
         /**
          * CompatTaskLog
@@ -17669,7 +17665,6 @@ export interface components {
          * @description A request for capacity.
          *
          *     Attributes:
-         *         request_id: Repeating a request with the same ID returns the first one's allocation.
          *         task_type: Describes the work, for listings.
          *         priority: As for tasks. The names stand for -100, 0, 100 and 200.
          *         preemptible: Whether a higher priority may take its capacity, which stops the work in it.
@@ -17677,8 +17672,6 @@ export interface components {
          *         duration_secs: How long the capacity is held, unless the allocation is renewed or released.
          */
         ResourceRequest: {
-            /** Request Id */
-            request_id?: string | null;
             /** Name */
             name?: string | null;
             /**
@@ -20491,14 +20484,10 @@ export interface components {
         /**
          * TaskSubmission
          * @description Tasks that are accepted or refused together.
-         *
-         *     Repeating a submission with the same `idempotency_key` returns the tasks of the first one, as long as they exist.
          */
         TaskSubmission: {
             /** Tasks */
             tasks: components["schemas"]["TaskSpecInput"][];
-            /** Idempotency Key */
-            idempotency_key?: string | null;
         };
         /**
          * TaskTemplate
@@ -22575,7 +22564,10 @@ export interface operations {
     compatAddProvider: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A unique value, such as a UUID. For 24 hours, repeating the request with it returns the first response and has no further effect. */
+                "Idempotency-Key"?: string;
+            };
             path?: never;
             cookie?: never;
         };
@@ -22641,7 +22633,10 @@ export interface operations {
                 /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
                 project?: string;
             };
-            header?: never;
+            header?: {
+                /** @description A unique value, such as a UUID. For 24 hours, repeating the request with it returns the first response and has no further effect. */
+                "Idempotency-Key"?: string;
+            };
             path?: never;
             cookie?: never;
         };
@@ -22793,7 +22788,10 @@ export interface operations {
     compatDeployComponents: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A unique value, such as a UUID. For 24 hours, repeating the request with it returns the first response and has no further effect. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 app: string;
             };
@@ -22888,7 +22886,10 @@ export interface operations {
     compatAddPeer: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A unique value, such as a UUID. For 24 hours, repeating the request with it returns the first response and has no further effect. */
+                "Idempotency-Key"?: string;
+            };
             path?: never;
             cookie?: never;
         };
@@ -23009,7 +23010,10 @@ export interface operations {
     compatDeploy: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A unique value, such as a UUID. For 24 hours, repeating the request with it returns the first response and has no further effect. */
+                "Idempotency-Key"?: string;
+            };
             path?: never;
             cookie?: never;
         };
@@ -23075,7 +23079,10 @@ export interface operations {
                 /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
                 project?: string;
             };
-            header?: never;
+            header?: {
+                /** @description A unique value, such as a UUID. For 24 hours, repeating the request with it returns the first response and has no further effect. */
+                "Idempotency-Key"?: string;
+            };
             path?: never;
             cookie?: never;
         };
@@ -23165,7 +23172,10 @@ export interface operations {
     compatStopTask: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A unique value, such as a UUID. For 24 hours, repeating the request with it returns the first response and has no further effect. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 task_id: string;
             };
@@ -23261,7 +23271,10 @@ export interface operations {
                 /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
                 project?: string;
             };
-            header?: never;
+            header?: {
+                /** @description A unique value, such as a UUID. For 24 hours, repeating the request with it returns the first response and has no further effect. */
+                "Idempotency-Key"?: string;
+            };
             path?: never;
             cookie?: never;
         };
@@ -23356,7 +23369,10 @@ export interface operations {
                 /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
                 project?: string;
             };
-            header?: never;
+            header?: {
+                /** @description A unique value, such as a UUID. For 24 hours, repeating the request with it returns the first response and has no further effect. */
+                "Idempotency-Key"?: string;
+            };
             path?: never;
             cookie?: never;
         };
@@ -23421,7 +23437,10 @@ export interface operations {
     compatAddEndpoint: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A unique value, such as a UUID. For 24 hours, repeating the request with it returns the first response and has no further effect. */
+                "Idempotency-Key"?: string;
+            };
             path?: never;
             cookie?: never;
         };
@@ -23551,7 +23570,10 @@ export interface operations {
     compatAddRoute: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A unique value, such as a UUID. For 24 hours, repeating the request with it returns the first response and has no further effect. */
+                "Idempotency-Key"?: string;
+            };
             path?: never;
             cookie?: never;
         };
@@ -23678,7 +23700,10 @@ export interface operations {
     compatAddDomain: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A unique value, such as a UUID. For 24 hours, repeating the request with it returns the first response and has no further effect. */
+                "Idempotency-Key"?: string;
+            };
             path?: never;
             cookie?: never;
         };
@@ -23842,7 +23867,10 @@ export interface operations {
                 /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
                 project?: string;
             };
-            header?: never;
+            header?: {
+                /** @description A unique value, such as a UUID. For 24 hours, repeating the request with it returns the first response and has no further effect. */
+                "Idempotency-Key"?: string;
+            };
             path?: never;
             cookie?: never;
         };
@@ -23970,7 +23998,10 @@ export interface operations {
     discardApp: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A unique value, such as a UUID. For 24 hours, repeating the request with it returns the first response and has no further effect. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 app: string;
             };
@@ -24033,7 +24064,10 @@ export interface operations {
                 /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
                 project?: string;
             };
-            header?: never;
+            header?: {
+                /** @description A unique value, such as a UUID. For 24 hours, repeating the request with it returns the first response and has no further effect. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 app: string;
             };
@@ -24067,7 +24101,10 @@ export interface operations {
     analyzeApp: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A unique value, such as a UUID. For 24 hours, repeating the request with it returns the first response and has no further effect. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 app: string;
             };
@@ -24243,7 +24280,10 @@ export interface operations {
                 /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
                 project?: string;
             };
-            header?: never;
+            header?: {
+                /** @description A unique value, such as a UUID. For 24 hours, repeating the request with it returns the first response and has no further effect. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 app: string;
             };
@@ -24277,7 +24317,10 @@ export interface operations {
     stopApp: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A unique value, such as a UUID. For 24 hours, repeating the request with it returns the first response and has no further effect. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 app: string;
             };
@@ -24307,7 +24350,10 @@ export interface operations {
     startApp: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A unique value, such as a UUID. For 24 hours, repeating the request with it returns the first response and has no further effect. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 app: string;
             };
@@ -24340,7 +24386,10 @@ export interface operations {
                 /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
                 project?: string;
             };
-            header?: never;
+            header?: {
+                /** @description A unique value, such as a UUID. For 24 hours, repeating the request with it returns the first response and has no further effect. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 app: string;
             };
@@ -24374,7 +24423,10 @@ export interface operations {
     rollbackApp: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A unique value, such as a UUID. For 24 hours, repeating the request with it returns the first response and has no further effect. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 app: string;
             };
@@ -24408,7 +24460,10 @@ export interface operations {
     scaleApp: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A unique value, such as a UUID. For 24 hours, repeating the request with it returns the first response and has no further effect. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 app: string;
             };
@@ -24442,7 +24497,10 @@ export interface operations {
     restartApp: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A unique value, such as a UUID. For 24 hours, repeating the request with it returns the first response and has no further effect. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 app: string;
             };
@@ -24476,7 +24534,10 @@ export interface operations {
     cancelChange: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A unique value, such as a UUID. For 24 hours, repeating the request with it returns the first response and has no further effect. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 app: string;
             };
@@ -25243,7 +25304,10 @@ export interface operations {
     addEndpoint: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A unique value, such as a UUID. For 24 hours, repeating the request with it returns the first response and has no further effect. */
+                "Idempotency-Key"?: string;
+            };
             path?: never;
             cookie?: never;
         };
@@ -25373,7 +25437,10 @@ export interface operations {
     addRoute: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A unique value, such as a UUID. For 24 hours, repeating the request with it returns the first response and has no further effect. */
+                "Idempotency-Key"?: string;
+            };
             path?: never;
             cookie?: never;
         };
@@ -25500,7 +25567,10 @@ export interface operations {
     addDomain: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A unique value, such as a UUID. For 24 hours, repeating the request with it returns the first response and has no further effect. */
+                "Idempotency-Key"?: string;
+            };
             path?: never;
             cookie?: never;
         };
@@ -25627,7 +25697,10 @@ export interface operations {
                 /** @description Replace the rule with the same subject, without a gap. */
                 replace?: boolean;
             };
-            header?: never;
+            header?: {
+                /** @description A unique value, such as a UUID. For 24 hours, repeating the request with it returns the first response and has no further effect. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 app: string;
             };
@@ -25727,7 +25800,10 @@ export interface operations {
                 /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
                 project?: string;
             };
-            header?: never;
+            header?: {
+                /** @description A unique value, such as a UUID. For 24 hours, repeating the request with it returns the first response and has no further effect. */
+                "Idempotency-Key"?: string;
+            };
             path?: never;
             cookie?: never;
         };
@@ -25896,7 +25972,10 @@ export interface operations {
                 /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
                 project?: string;
             };
-            header?: never;
+            header?: {
+                /** @description A unique value, such as a UUID. For 24 hours, repeating the request with it returns the first response and has no further effect. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 service: string;
             };
@@ -26127,7 +26206,10 @@ export interface operations {
                 /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
                 project?: string;
             };
-            header?: never;
+            header?: {
+                /** @description A unique value, such as a UUID. For 24 hours, repeating the request with it returns the first response and has no further effect. */
+                "Idempotency-Key"?: string;
+            };
             path?: never;
             cookie?: never;
         };
@@ -26469,7 +26551,10 @@ export interface operations {
                 /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
                 project?: string;
             };
-            header?: never;
+            header?: {
+                /** @description A unique value, such as a UUID. For 24 hours, repeating the request with it returns the first response and has no further effect. */
+                "Idempotency-Key"?: string;
+            };
             path?: never;
             cookie?: never;
         };
@@ -26704,7 +26789,10 @@ export interface operations {
     createBackup: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A unique value, such as a UUID. For 24 hours, repeating the request with it returns the first response and has no further effect. */
+                "Idempotency-Key"?: string;
+            };
             path?: never;
             cookie?: never;
         };
@@ -26799,7 +26887,10 @@ export interface operations {
     verifyBackup: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A unique value, such as a UUID. For 24 hours, repeating the request with it returns the first response and has no further effect. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 backup_id: string;
             };
@@ -26829,7 +26920,10 @@ export interface operations {
     restoreBackup: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A unique value, such as a UUID. For 24 hours, repeating the request with it returns the first response and has no further effect. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 backup_id: string;
             };
@@ -26995,7 +27089,10 @@ export interface operations {
                 /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
                 project?: string;
             };
-            header?: never;
+            header?: {
+                /** @description A unique value, such as a UUID. For 24 hours, repeating the request with it returns the first response and has no further effect. */
+                "Idempotency-Key"?: string;
+            };
             path?: never;
             cookie?: never;
         };
@@ -27506,7 +27603,10 @@ export interface operations {
     startMove: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A unique value, such as a UUID. For 24 hours, repeating the request with it returns the first response and has no further effect. */
+                "Idempotency-Key"?: string;
+            };
             path?: never;
             cookie?: never;
         };
@@ -27601,7 +27701,10 @@ export interface operations {
     cancelMove: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A unique value, such as a UUID. For 24 hours, repeating the request with it returns the first response and has no further effect. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 app: string;
                 move_id: string;
@@ -27825,7 +27928,10 @@ export interface operations {
     bindResource: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A unique value, such as a UUID. For 24 hours, repeating the request with it returns the first response and has no further effect. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 app: string;
             };
@@ -27924,7 +28030,10 @@ export interface operations {
     rotateResourceCredentials: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A unique value, such as a UUID. For 24 hours, repeating the request with it returns the first response and has no further effect. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 resource: string;
             };
@@ -27984,7 +28093,10 @@ export interface operations {
     createEnvironment: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A unique value, such as a UUID. For 24 hours, repeating the request with it returns the first response and has no further effect. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 app: string;
             };
@@ -28018,7 +28130,10 @@ export interface operations {
     promoteEnvironment: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A unique value, such as a UUID. For 24 hours, repeating the request with it returns the first response and has no further effect. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 app: string;
             };
@@ -28116,7 +28231,10 @@ export interface operations {
     createPreview: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A unique value, such as a UUID. For 24 hours, repeating the request with it returns the first response and has no further effect. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 app: string;
             };
@@ -28373,7 +28491,10 @@ export interface operations {
     addProvider: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A unique value, such as a UUID. For 24 hours, repeating the request with it returns the first response and has no further effect. */
+                "Idempotency-Key"?: string;
+            };
             path?: never;
             cookie?: never;
         };
@@ -29064,7 +29185,10 @@ export interface operations {
     addResource: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A unique value, such as a UUID. For 24 hours, repeating the request with it returns the first response and has no further effect. */
+                "Idempotency-Key"?: string;
+            };
             path?: never;
             cookie?: never;
         };
@@ -29626,7 +29750,10 @@ export interface operations {
     addPeer: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A unique value, such as a UUID. For 24 hours, repeating the request with it returns the first response and has no further effect. */
+                "Idempotency-Key"?: string;
+            };
             path?: never;
             cookie?: never;
         };
@@ -30050,7 +30177,10 @@ export interface operations {
     createUser: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A unique value, such as a UUID. For 24 hours, repeating the request with it returns the first response and has no further effect. */
+                "Idempotency-Key"?: string;
+            };
             path?: never;
             cookie?: never;
         };
@@ -30265,7 +30395,10 @@ export interface operations {
     createApiToken: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A unique value, such as a UUID. For 24 hours, repeating the request with it returns the first response and has no further effect. */
+                "Idempotency-Key"?: string;
+            };
             path?: never;
             cookie?: never;
         };
@@ -30325,7 +30458,10 @@ export interface operations {
     rotateSigningKey: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A unique value, such as a UUID. For 24 hours, repeating the request with it returns the first response and has no further effect. */
+                "Idempotency-Key"?: string;
+            };
             path?: never;
             cookie?: never;
         };
@@ -30385,7 +30521,10 @@ export interface operations {
     createProject: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A unique value, such as a UUID. For 24 hours, repeating the request with it returns the first response and has no further effect. */
+                "Idempotency-Key"?: string;
+            };
             path?: never;
             cookie?: never;
         };
@@ -30726,7 +30865,10 @@ export interface operations {
     createGroup: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A unique value, such as a UUID. For 24 hours, repeating the request with it returns the first response and has no further effect. */
+                "Idempotency-Key"?: string;
+            };
             path?: never;
             cookie?: never;
         };
@@ -30818,7 +30960,10 @@ export interface operations {
     inviteToGroup: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A unique value, such as a UUID. For 24 hours, repeating the request with it returns the first response and has no further effect. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 group: string;
             };
@@ -30936,7 +31081,10 @@ export interface operations {
     createPool: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A unique value, such as a UUID. For 24 hours, repeating the request with it returns the first response and has no further effect. */
+                "Idempotency-Key"?: string;
+            };
             path?: never;
             cookie?: never;
         };
@@ -31099,7 +31247,10 @@ export interface operations {
                 /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
                 project?: string;
             };
-            header?: never;
+            header?: {
+                /** @description A unique value, such as a UUID. For 24 hours, repeating the request with it returns the first response and has no further effect. */
+                "Idempotency-Key"?: string;
+            };
             path?: never;
             cookie?: never;
         };
@@ -32025,7 +32176,10 @@ export interface operations {
                 /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
                 project?: string;
             };
-            header?: never;
+            header?: {
+                /** @description A unique value, such as a UUID. For 24 hours, repeating the request with it returns the first response and has no further effect. */
+                "Idempotency-Key"?: string;
+            };
             path?: never;
             cookie?: never;
         };
@@ -32149,7 +32303,10 @@ export interface operations {
     stopTask: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A unique value, such as a UUID. For 24 hours, repeating the request with it returns the first response and has no further effect. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 task_id: string;
             };
@@ -32284,7 +32441,10 @@ export interface operations {
     triggerJob: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A unique value, such as a UUID. For 24 hours, repeating the request with it returns the first response and has no further effect. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 app: string;
                 job: string;
@@ -32377,7 +32537,10 @@ export interface operations {
     runCommand: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A unique value, such as a UUID. For 24 hours, repeating the request with it returns the first response and has no further effect. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 app: string;
                 component: string;
@@ -32748,7 +32911,10 @@ export interface operations {
                 /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
                 project?: string;
             };
-            header?: never;
+            header?: {
+                /** @description A unique value, such as a UUID. For 24 hours, repeating the request with it returns the first response and has no further effect. */
+                "Idempotency-Key"?: string;
+            };
             path?: never;
             cookie?: never;
         };
@@ -32838,7 +33004,10 @@ export interface operations {
     releaseClaim: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A unique value, such as a UUID. For 24 hours, repeating the request with it returns the first response and has no further effect. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 claim_id: string;
             };
@@ -33070,7 +33239,10 @@ export interface operations {
     saveEdits: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A unique value, such as a UUID. For 24 hours, repeating the request with it returns the first response and has no further effect. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 app: string;
             };
@@ -33426,7 +33598,10 @@ export interface operations {
     createNetwork: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A unique value, such as a UUID. For 24 hours, repeating the request with it returns the first response and has no further effect. */
+                "Idempotency-Key"?: string;
+            };
             path?: never;
             cookie?: never;
         };
@@ -33574,7 +33749,10 @@ export interface operations {
     createJoinToken: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A unique value, such as a UUID. For 24 hours, repeating the request with it returns the first response and has no further effect. */
+                "Idempotency-Key"?: string;
+            };
             path?: never;
             cookie?: never;
         };

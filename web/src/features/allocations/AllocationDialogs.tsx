@@ -45,8 +45,9 @@ export function RequestDialog({ onRequested, onClose }: { onRequested: (id: stri
   async function request() {
     const { name, priority, preemptible, placement } = spec;
     const demand = { name, priority, preemptible, placement, required_resources: buildRequirements(spec) };
-    const body = { ...demand, ...terms, request_id: key };
-    onRequested((await unwrap(api.POST("/api/v1/allocations", { body }))).allocation_id);
+    const body = { ...demand, ...terms };
+    const params = { header: { "Idempotency-Key": key } };
+    onRequested((await unwrap(api.POST("/api/v1/allocations", { params, body }))).allocation_id);
   }
   return (
     <ConfirmDialog

@@ -38,7 +38,8 @@ export default function NewClaimPage() {
   const [isChecked, setChecked] = useState(false);
   const spec = buildClaimSpec(form);
   const submit = useMutation({
-    mutationFn: () => unwrap(api.POST("/api/v1/claims", { body: { spec, idempotency_key: key } })),
+    mutationFn: () =>
+      unwrap(api.POST("/api/v1/claims", { params: { header: { "Idempotency-Key": key } }, body: { spec } })),
     onSuccess: ({ id }) => navigate(`/gpus/claims/${id}`),
   });
   const change = (changes: Partial<ClaimForm>) => edit(() => changes);

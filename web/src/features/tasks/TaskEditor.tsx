@@ -41,7 +41,8 @@ export function TaskEditor({ initial, template }: { initial: TaskForm; template?
   );
   const spec = buildSpec(form);
   const submit = useMutation({
-    mutationFn: () => unwrap(api.POST("/api/v1/tasks", { body: { tasks: [spec], idempotency_key: key } })),
+    mutationFn: () =>
+      unwrap(api.POST("/api/v1/tasks", { params: { header: { "Idempotency-Key": key } }, body: { tasks: [spec] } })),
     async onSuccess({ tasks }) {
       if (tasks.length > 1) toast.success(t("form.submitted", { count: tasks.length }));
       await navigate(tasks.length > 1 ? "/tasks" : `/tasks/${tasks[0]?.id}`);
