@@ -1,7 +1,8 @@
 """The SDKs against a real node.
 
-Each SDK has a driver with the commands `delete-app APP`, `wait-run WORKFLOW_ID RUN_ID`, `wait-task ID TIMEOUT_S`,
-`logs APP` and `task-logs ID`. It prints its results, a typed error as an object, and a timeout as `"timeout"`.
+Each SDK has a driver with the commands `create-app GIT_URL KEY`, `delete-app APP`, `wait-run WORKFLOW_ID RUN_ID`,
+`wait-task ID TIMEOUT_S`, `logs APP` and `task-logs ID`. It prints its results, a typed error as an object, and a
+timeout as `"timeout"`.
 """
 
 import json
@@ -96,6 +97,14 @@ def test_example_deploys_follows_logs_and_deletes(sdk: Sdk, running: NodeProcess
     output = sdks.run(*sdk.example, source.url, app, IARNET_SERVER=running.url, IARNET_TOKEN=running.token)
     assert output.splitlines() == ["deployed revision 1", "main: hello", f"deleted {app}"]
     assert running.api("GET", f"/api/v1/apps/{app}").status_code == 404
+
+
+def test_idempotency_key_repeats_the_response(sdk: Sdk, running: NodeProcess, repositories: Path) -> None:
+    url = application(repositories / f"sdk-key-{sdk.name}", worker("main")).url
+    keys = (sdk.name, sdk.name, f"{sdk.name}-other")
+    [first], [repeated], [other] = (sdk.call(running.url, running.token, "create-app", url, key) for key in keys)
+    assert isinstance(first, str)
+    assert (repeated, other["code"]) == (first, "AlreadyExists")
 
 
 def test_errors_are_those_of_the_api(sdk: Sdk, running: NodeProcess, stopped: str, viewer_token: str) -> None:

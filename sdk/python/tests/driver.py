@@ -5,8 +5,8 @@ import json
 import sys
 
 from iarnet_client import AsyncClient, Client, IarnetError
-from iarnet_client.generated.api.applications import delete_app
-from iarnet_client.generated.models import RunAccepted
+from iarnet_client.generated.api.applications import create_app, delete_app
+from iarnet_client.generated.models import CreateAppBody, RunAccepted
 
 
 def emit(value: object) -> None:
@@ -17,6 +17,8 @@ def run_sync(client: Client, command: str, first: str, second: str = "") -> None
     match command:
         case "delete-app":
             delete_app.sync(first, client=client)
+        case "create-app":
+            emit(create_app.sync(client=client, body=CreateAppBody(url=first), idempotency_key=second).run_id)
         case "wait-run":
             emit(client.wait_for_run(RunAccepted(workflow_id=first, run_id=second, follow="")).status)
         case "wait-task":
@@ -31,6 +33,9 @@ async def run_async(client: AsyncClient, command: str, first: str, second: str =
     match command:
         case "delete-app":
             await delete_app.asyncio(first, client=client)
+        case "create-app":
+            created = await create_app.asyncio(client=client, body=CreateAppBody(url=first), idempotency_key=second)
+            emit(created.run_id)
         case "wait-run":
             emit((await client.wait_for_run(RunAccepted(workflow_id=first, run_id=second, follow=""))).status)
         case "wait-task":

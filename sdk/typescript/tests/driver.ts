@@ -8,6 +8,9 @@ try {
   const client = new Client({ url, token, reconnectMs: Number(reconnectS) * 1000 });
   if (command === "delete-app") {
     await client.api.DELETE("/api/v1/apps/{app}", { params: { path: { app: first } } });
+  } else if (command === "create-app") {
+    const params = { header: { "Idempotency-Key": second } };
+    emit((await client.api.POST("/api/v1/apps", { params, body: { url: first } })).data?.run_id);
   } else if (command === "wait-run") {
     emit((await client.waitForRun({ workflow_id: first, run_id: second })).status);
   } else if (command === "wait-task") {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	iarnet "iarnet/sdk"
+	"iarnet/sdk/api"
 )
 
 func main() {
@@ -32,6 +33,13 @@ func call(ctx context.Context, client *iarnet.Client, command string, arguments 
 	case "delete-app":
 		_, err := client.DeleteAppWithResponse(ctx, arguments[0], nil)
 		return err
+	case "create-app":
+		params := &api.CreateAppParams{IdempotencyKey: new(arguments[1])}
+		created, err := client.CreateAppWithResponse(ctx, params, api.CreateAppBody{URL: arguments[0]})
+		if err != nil {
+			return err
+		}
+		emit(created.JSON202.RunID)
 	case "wait-run":
 		progress, err := client.WaitForRun(ctx, arguments[0], arguments[1])
 		if err != nil {
