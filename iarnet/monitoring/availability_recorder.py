@@ -59,7 +59,15 @@ class AvailabilityRecorder:
         begin, now = self._sampled_at, self._clock()
         self._sampled_at = now
         if begin and timedelta(0) < now - begin <= _MAX_SAMPLE_GAP:
-            await self._store.availability.record_states(await self._assess_apps(now), begin, now)
+            apps = await self._store.apps.list()
+            states = await self._assess_apps(apps, now)
+            # Time before an application existed would offset its unobserved time.
+            for app in apps:
+                if app.name in states and begin < app.created_at < now:
+                    await self._store.availability.record_states(
+                        {app.name: states.pop(app.name)}, app.created_at, now
+                    )
+            await self._store.availability.record_states(states, begin, now)
 
     async def record_requests(self) -> None:
         """Store by how much the counters of each gateway have grown. No request is counted twice."""
@@ -84,8 +92,7 @@ class AvailabilityRecorder:
         new = {app.name for app in await self._store.apps.list() if app.created_at > self._started_at}
         return {key: counts for key, counts in first.items() if key[0] not in new}
 
-    async def _assess_apps(self, now: datetime) -> dict[str, ObservedState]:
-        apps = await self._store.apps.list()
+    async def _assess_apps(self, apps: list[App], now: datetime) -> dict[str, ObservedState]:
         if not apps:
             return {}
         instances: dict[str, list[Instance]] = defaultdict(list)

@@ -1,6 +1,7 @@
 """Retained logs, request traces and availability of applications on a real engine, behind a real Envoy."""
 
 import re
+import time
 from collections.abc import Iterator
 from datetime import UTC, datetime
 from pathlib import Path
@@ -133,6 +134,7 @@ def test_availability_counts_requests_absence_and_downtime(node: NodeProcess, re
     assert (before["by_time"], before["by_requests"]) == (1, pytest.approx(1 - 3 / before["requests"]))
 
     node.kill()
+    time.sleep(2)  # the outage to be measured; a node can restart in less than a second
     node.up()
     until(lambda: read()["up_s"] > before["up_s"] + 10, "it is observed again", 120)
     after = read()

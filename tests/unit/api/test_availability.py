@@ -94,6 +94,14 @@ async def test_time_is_divided_into_states(observer: Observer, window: str) -> N
     assert await observer.read("by_time", "worst_case_by_time", window=window) == [0.9, 0.45]
 
 
+async def test_time_before_the_application_existed_is_not_counted(observer: Observer) -> None:
+    await observer.restart_database()
+    observer.clock.advance(-3)
+    await observer.recorder.record_states()
+    await observer.observe(10)
+    assert await observer.read("up_s", "unobserved_s") == [7, 0]
+
+
 async def test_time_since_the_recorder_stopped_is_unobserved(observer: Observer) -> None:
     await observer.restart_database()
     await observer.observe(60)
