@@ -250,6 +250,8 @@ def test_killing_either_side_of_a_deployment_leaves_no_orphan_or_duplicate(
     wait_for_status(controller, app, "running")
     assert owner.list_containers(app, stopped=True) == sorted(controller.instances(app))
     assert nodes.list_running(app) == [[], [], ["web", "web"]]
+    # A deletion leaves the objects of an unreachable provider to the next reconciliation.
+    nodes.wait_for_providers()
     delete(nodes, app)
 
 
