@@ -38,7 +38,6 @@ validation:
 # decisions/README.md lists the records.
 not_in_nav: |
   /decisions/0*.md
-  /api-versioning.md
 
 nav:
   - Home:
@@ -145,6 +144,7 @@ nav:
       - access-control.md
       - costs.md
       - live-updates.md
+      - api-versioning.md
       - requirements.md
   - Explanation:
       - architecture.md
