@@ -44,6 +44,7 @@ _REMOVED_APIS = (  # a removed API, and the last versions that have it
     (re.compile(r"\bfrom pydantic import [^\n]{0,200}\bBaseSettings\b"), "pydantic<=1.99"),
     (re.compile(r"\baiogram(?:\.utils)? import [^\n]{0,200}\bexecutor\b"), "aiogram<=2.99"),
     (re.compile(r"\btelegram\.ext import [^\n]{0,200}\bFilters\b"), "python-telegram-bot<=13.99"),
+    (re.compile(r"\.TemplateResponse\(\s{0,40}[\"']"), "fastapi<=0.115.99"),  # requires Starlette 0.x
     (re.compile(r"\bmoviepy\.editor\b"), "moviepy<=1.99"),
     (re.compile(r"\blangchain\.(?:llms|chat_models|embeddings|vectorstores) import"), "langchain<=0.1.99"),
     (re.compile(r"\bgr\.(?:inputs|outputs)\."), "gradio<=3.99"),

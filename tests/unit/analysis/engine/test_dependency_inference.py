@@ -2,6 +2,8 @@
 
 import json
 
+import pytest
+
 from iarnet.analysis.engine import analyze
 from iarnet.analysis.in_memory_source_tree import InMemorySourceTree
 
@@ -163,6 +165,19 @@ def test_caps_versions_by_api_usage() -> None:
         InMemorySourceTree({"requirements.txt": "flask\nFlask-SQLAlchemy==3.1.1\n", "app.py": code})
     ).components
     assert "flask-sqlalchemy<" not in ((api.build and api.build.dockerfile_inline) or "")
+
+
+@pytest.mark.parametrize(("arguments", "is_capped"), [("'a.html', {'request': r}", True), ("r, 'a.html'", False)])
+def test_caps_fastapi_for_the_removed_template_signature(arguments: str, is_capped: bool) -> None:
+    code = f"from fastapi import FastAPI\napp = FastAPI()\npage = pages.TemplateResponse({arguments})\n"
+    [api] = analyze(InMemorySourceTree({"requirements.txt": "fastapi\n", "main.py": code})).components
+    assert ("fastapi<=0.115.99" in ((api.build and api.build.dockerfile_inline) or "")) is is_capped
+
+
+def test_old_gunicorn_selects_a_python_that_can_import_it() -> None:
+    code = "from flask import Flask\napp = Flask(__name__)\n"
+    [api] = analyze(InMemorySourceTree({"requirements.txt": "flask\ngunicorn==19.9.0\n", "app.py": code})).components
+    assert "FROM python:3.11" in ((api.build and api.build.dockerfile_inline) or "")
 
 
 def test_gunicorn_gets_http_health_check() -> None:
