@@ -93,7 +93,7 @@ def _warn_about_atlas_cluster(files: RepoFiles, client: ComponentDraft, database
         client.warn("external-database", message, match.path, match.line)
 
 
-_ATLAS_URL = r"[\"'`]mongodb\+srv://(?:[^\s\"'`@]{1,200}@)?([\w.-]{1,100}\.mongodb\.net)\b"
+_ATLAS_URL = r"[\"'`]mongodb\+srv://(?:[^\n@]{1,200}@)?([\w.-]{1,100}\.mongodb\.net)\b"
 
 
 def _sets_auth_source(files: RepoFiles, client: ComponentDraft) -> bool:

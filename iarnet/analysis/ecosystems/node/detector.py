@@ -457,7 +457,7 @@ def _needs_dev_dependencies(project: NodeProject, executable: str, start: str) -
     # The Prisma CLI generates the client on install and runs the migrations at startup.
     uses_prisma = "prisma" in project.dev_dependencies
     tool = next(iter(start.split()), "")
-    started = {package, "sequelize-cli" if tool == "sequelize" else tool} & project.dev_dependencies
+    started = {package, f"{package}-cli", tool, f"{tool}-cli"} & project.dev_dependencies
     return bool(started or project.runtime_dev_dependencies) or uses_loader or uses_prisma
 
 

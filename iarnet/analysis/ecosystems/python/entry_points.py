@@ -372,7 +372,10 @@ def _server_command(
     if app.framework in _WSGI_FRAMEWORKS:
         target += ".server" if app.framework == "dash" else "()" if app.factory else ""
         directory_option = f" --chdir {directory}" if directory else ""
-        return f"gunicorn{directory_option} --bind 0.0.0.0:{port} {_quote_target(target)}"
+        # One open socket would occupy the only worker (Flask-SocketIO's documentation, "Deployment").
+        has_sockets = "flask-socketio" in dependencies and dependencies.isdisjoint({"eventlet", "gevent"})
+        threads_option = " --threads 100" if has_sockets else ""
+        return f"gunicorn{directory_option}{threads_option} --bind 0.0.0.0:{port} {_quote_target(target)}"
     if app.framework == "sanic" and not app.factory:
         return f"sanic {target} --host 0.0.0.0 --port {port}"
     return f"python {strip_root_prefix(root, module.path)}"

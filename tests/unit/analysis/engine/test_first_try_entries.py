@@ -312,3 +312,22 @@ def test_main_block_that_only_creates_tables_runs_before_gunicorn(block: str, is
     dockerfile = component.build.dockerfile_inline or ""
     assert "gunicorn" in dockerfile
     assert ("FLASK_RUN_FROM_CLI=true python app.py" in dockerfile) is is_run
+
+
+def test_flask_socketio_is_served_with_threads() -> None:
+    (component,) = analyze_files({"requirements.txt": "flask\nFlask-SocketIO\n", "app.py": FLASK}).components
+    assert '"--threads", "100"' in get_dockerfile(component)
+
+
+@pytest.mark.parametrize(("start", "is_kept"), [("fastify start index.js", True), ("node index.js", False)])
+def test_command_line_package_of_the_start_script_is_installed(start: str, is_kept: bool) -> None:
+    package = {"scripts": {"start": start}, "dependencies": {"fastify": "5"}, "devDependencies": {"fastify-cli": "7"}}
+    (component,) = analyze_files({"package.json": json.dumps(package), "index.js": NODE_SERVER}).components
+    assert ("--omit=dev" not in get_dockerfile(component)) is is_kept
+
+
+def test_concatenated_address_of_a_hosted_database_is_reported() -> None:
+    package = {"scripts": {"start": "node index.js"}, "dependencies": {"express": "4", "mongoose": "8"}}
+    connect = "require('mongoose').connect('mongodb+srv://ann:' + encode('secret') + '@one.mongodb.net/shop');\n"
+    analysis = analyze_files({"package.json": json.dumps(package), "index.js": connect + NODE_SERVER})
+    assert "external-database" in {warning.code for warning in analysis.warnings}
