@@ -56,6 +56,7 @@ from iarnet.models.registry import ImageDescription
 from iarnet.observability.tracing import trace_methods
 from iarnet.providers.base import ImageNamespace
 from iarnet.runtime.ssrf_guard import NO_PRIVATE_HOSTS, HostAllowlist
+from iarnet.secrets.base import extend_redactor
 from iarnet.sources.base import Downloader, RemoteSource, SourceStore, SourceTree
 
 _CACHE_NAMESPACE_ARG = "BUILDKIT_CACHE_MOUNT_NS"
@@ -163,7 +164,7 @@ class DockerBuilder:
     ) -> BuildResult:
         """Build the image without reading the source store. The base image of an overlay must exist."""
         started = asyncio.get_running_loop().time()
-        log = BuildLog(on_line, redact=self._redact)
+        log = BuildLog(on_line, redact=extend_redactor(self._redact, request.secret_values.values()))
         await self._build_with_timeout(request, inputs, log)
         built = await self._inspect(self._get_tag(request.image))
         if built is None:

@@ -16,6 +16,7 @@ from iarnet.models.image import BuildRequest, BuildResult, PeerBuildRequest
 from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.models.registry import ImageDescription
 from iarnet.providers.base import PeerBuilds
+from iarnet.secrets.base import extend_redactor
 from iarnet.sources.base import SourceStore
 
 
@@ -52,9 +53,10 @@ class PeerBuilder:
                 self.sources, request, args=self.args, base_images=self.base_images
             )
             await self.build(base, on_line)
+        redact = extend_redactor(self.redact, request.secret_values.values())
         try:
             async with asyncio.timeout(self.timeout_s):
-                result = await self._send_build(request, lambda line: on_line(self.redact(line)))
+                result = await self._send_build(request, lambda line: on_line(redact(line)))
         except TimeoutError:
             raise BuildFailed(
                 f"The build of {request.component} on a peer timed out after {self.timeout_s:g} s.",
@@ -64,10 +66,10 @@ class PeerBuilder:
             ) from None
         except IarnetError as error:
             # The peer does not know which values are secrets.
-            log = tuple(map(self.redact, error.log))
-            message, hint = self.redact(error.message), error.hint
+            log = tuple(map(redact, error.log))
+            message, hint = redact(error.message), error.hint
             raise type(error)(message, where=error.where, hint=hint, component=request.component, log=log) from None
-        return result.model_copy(update={"image": request.image, "log": tuple(map(self.redact, result.log))})
+        return result.model_copy(update={"image": request.image, "log": tuple(map(redact, result.log))})
 
     async def describe_image(self, image: str) -> ImageDescription | None:
         """Describe a built image, or return None if the peer lacks it or no longer builds for this node."""

@@ -1,6 +1,6 @@
 """The secret store interface and secret naming. All other code passes secret names, never values."""
 
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Awaitable, Callable, Iterable, Mapping
 from contextlib import AbstractContextManager
 from typing import Protocol
 
@@ -13,6 +13,7 @@ PROJECT_SECRET_PREFIX = "@projects"
 # No name in a request may contain an `@`, so everything that starts with one is the node's too.
 _NODE_PREFIXES = frozenset({"acme", "authority", "leases", "tls"})
 _PROVIDER_PREFIX = "credentials/provider-"
+_MIN_MASKED_LENGTH = 6
 
 
 def qualify_secret_name(project: str, name: str) -> str:
@@ -151,3 +152,20 @@ async def resolve_secret_references(get_secret: Callable[[str], Awaitable[str]],
     prefix = variable_secret_prefix(app)
     values = {id: await get_secret(f"{prefix}/{id}") for id in set(SECRET_REFERENCE.findall(text))}
     return SECRET_REFERENCE.sub(lambda found: values[found[1]], text)
+
+
+def extend_redactor(redact: Callable[[str], str], values: Iterable[str]) -> Callable[[str], str]:
+    """Return a function that also masks each line of `values` that has six or more characters.
+
+    Use it for the output of a program that received the values. Elsewhere, short lines would hide ordinary words.
+    """
+    lines = {line.strip() for value in values for line in value.splitlines()}
+    masked = sorted((line for line in lines if len(line) >= _MIN_MASKED_LENGTH), key=len, reverse=True)
+
+    def redact_lines(text: str) -> str:
+        text = redact(text)
+        for line in masked:
+            text = text.replace(line, "***")
+        return text
+
+    return redact_lines

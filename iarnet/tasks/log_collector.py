@@ -11,13 +11,12 @@ from iarnet.models.instance import LogLine, LogQuery
 from iarnet.models.task import Task, TaskLogLine
 from iarnet.planning.task_lifecycle import list_task_secrets
 from iarnet.providers.base import Provider
-from iarnet.secrets.base import SecretStore
+from iarnet.secrets.base import SecretStore, extend_redactor
 from iarnet.store.app_log_repository import AppLogRepository
 from iarnet.store.base import Clock, TaskLogRepository
 
 _MAX_BATCH_LINES = 1000
 _MAX_LINES_PER_INSTANT = 1000
-_MIN_MASKED_LENGTH = 6
 
 
 class TaskLogCollector:
@@ -90,18 +89,9 @@ class TaskLogCollector:
             await self._app_logs.append(source, lines, self._max_app_bytes)
 
     async def _create_redactor(self, task: Task) -> Callable[[str], str]:
-        """Mask the short lines of the task's own secrets too. In all other logs, they would hide ordinary words."""
+        """Mask the short lines of the task's own secrets too."""
         names = [name for name in list_task_secrets(task).values() if await self._secrets.get_version(name)]
-        lines = {line.strip() for name in names for line in (await self._secrets.get(name)).splitlines()}
-        masked = sorted((line for line in lines if len(line) >= _MIN_MASKED_LENGTH), key=len, reverse=True)
-
-        def redact(text: str) -> str:
-            text = self._secrets.redact(text)
-            for line in masked:
-                text = text.replace(line, "***")
-            return text
-
-        return redact
+        return extend_redactor(self._secrets.redact, [await self._secrets.get(name) for name in names])
 
 
 async def _read_new_lines(

@@ -54,3 +54,11 @@ async def test_required_secret_that_is_missing_names_the_option(shop: BuildFixtu
     with pytest.raises(BuildFailed) as error:
         await build_with(shop, {"a": "unrelated"})
     assert "--secret COMPONENT.build.ID=NAME" in error.value.hint, error.value.details()
+
+
+async def test_each_line_of_a_secret_is_masked_in_the_log(shop: BuildFixture) -> None:
+    shop.write_file("Dockerfile", f"FROM {BASE}\nRUN --mount=type=secret,id=key cat /run/secrets/key && false\n")
+    with pytest.raises(BuildFailed) as error:
+        await build_with(shop, {"key": "line-one\nline-two\n"})
+    log = "\n".join(error.value.log)
+    assert ("line-" in log, log.count("***")) == (False, 2), log
