@@ -16,7 +16,7 @@ _RELEVANT_KEYWORDS = re.compile(
     r"|FastAPI|fasthtml|FastHTML|Flask|Starlette|Litestar|Quart|Sanic|[Ff]alcon|[Bb]ottle|Dash|[Cc]elery|dramatiq|streamlit|gradio|socketio"
     r"|tornado|aiohttp|\.run\(|run_app|[Ll]isten|Server\(|serve\(|start_server|add_(?:in)?secure_port|launch\(|make_server"
     r"|create_app\(|\.bind\(|/health|/ready|/live|/ping|/up|beat_schedule|STATIC_ROOT|ALLOWED_HOSTS"
-    r"|_forever|_polling|start_consuming|start_response|\(scope\b"
+    r"|_forever|_polling|start_consuming|start_response|\(scope\b|def application\("
 )
 
 HIGH_PRIORITY_KEYWORDS = re.compile(
@@ -253,7 +253,9 @@ def _find_handlers(module: PythonModule) -> list[PythonAppObject]:
     for node in _top_level_statements(module.tree):
         if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef):
             names = " ".join(argument.arg.lstrip("_") for argument in node.args.args)
-            if signature := re.fullmatch(
+            if node.name == "application" and len(node.args.args) == 2 and isinstance(node, ast.FunctionDef):
+                found.append(PythonAppObject(node.name, "wsgi", node.lineno))  # the name that servers look for
+            elif signature := re.fullmatch(
                 r"(?P<wsgi>\w+ start_response|environ start\w*|environ respond)|scope \w+ send", names
             ):
                 found.append(PythonAppObject(node.name, "wsgi" if signature["wsgi"] else "asgi", node.lineno))

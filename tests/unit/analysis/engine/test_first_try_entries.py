@@ -331,3 +331,10 @@ def test_concatenated_address_of_a_hosted_database_is_reported() -> None:
     connect = "require('mongoose').connect('mongodb+srv://ann:' + encode('secret') + '@one.mongodb.net/shop');\n"
     analysis = analyze_files({"package.json": json.dumps(package), "index.js": connect + NODE_SERVER})
     assert "external-database" in {warning.code for warning in analysis.warnings}
+
+
+@pytest.mark.parametrize("module", ["app", "thing"])
+def test_wsgi_application_is_found_by_its_name(module: str) -> None:
+    code = "def application(env, start):\n    start('200 OK', [])\n    return [b'hi']\n"
+    (component,) = analyze_files({"requirements.txt": "", f"{module}.py": code}).components
+    assert f"{module}:application" in get_dockerfile(component)
