@@ -101,10 +101,13 @@ def test_example_deploys_follows_logs_and_deletes(sdk: Sdk, running: NodeProcess
 
 def test_idempotency_key_repeats_the_response(sdk: Sdk, running: NodeProcess, repositories: Path) -> None:
     url = application(repositories / f"sdk-key-{sdk.name}", worker("main")).url
-    keys = (sdk.name, sdk.name, f"{sdk.name}-other")
-    [first], [repeated], [other] = (sdk.call(running.url, running.token, "create-app", url, key) for key in keys)
-    assert isinstance(first, str)
-    assert (repeated, other["code"]) == (first, "AlreadyExists")
+    [first] = sdk.call(running.url, running.token, "create-app", url, sdk.name)
+    # Wait for the import, which a request would join whatever its key.
+    running.ok("import", url)
+    assert sdk.call(running.url, running.token, "create-app", url, sdk.name) == [first]
+    [other] = sdk.call(running.url, running.token, "create-app", url, f"{sdk.name}-other")
+    assert isinstance(other, str)
+    assert other != first, "another key imports the repository again"
 
 
 def test_errors_are_those_of_the_api(sdk: Sdk, running: NodeProcess, stopped: str, viewer_token: str) -> None:
