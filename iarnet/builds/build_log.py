@@ -68,7 +68,9 @@ class BuildLog:
             name = _DIGEST.sub("", step.name)
             if step.HasField("started") and step.digest not in self._steps:
                 self._steps[step.digest] = f"{name} (cached)" if step.cached else name
-                if _STEP.match(name):
+                # The image of a `COPY --from` is a FROM step without a number. Concurrent builds share a step, under
+                # the name that the first one gave it, so this can also be the FROM instruction of this build.
+                if _STEP.match(name) or name.startswith("FROM "):
                     self._switch_to_step(step.digest)
             if step.error:
                 # Concurrent steps are cancelled and report errors of their own.

@@ -289,6 +289,23 @@ async def test_build_returns_labeled_image_and_log(shop: BuildFixture) -> None:
 
 
 @pytest.mark.slow
+async def test_log_shows_base_image_that_a_concurrent_build_copies_from(shop: BuildFixture) -> None:
+    shop.write_file("first/Dockerfile", f"FROM scratch\nCOPY --from={BASE} / /\nRUN echo {shop.app} && sleep 765\n")
+    shop.write_file("second/Dockerfile", f"FROM {BASE}\nRUN echo {shop.app}\n")
+    builder, reached = shop.builder(), asyncio.Event()
+    request = await shop.request(builder, context="first", dockerfile="first/Dockerfile")
+    first = asyncio.create_task(builder.build(request, lambda line: reached.set() if line == shop.app else None))
+    await asyncio.wait({first, asyncio.create_task(reached.wait())}, return_when=asyncio.FIRST_COMPLETED)
+    assert not first.done(), first.result()
+    try:
+        result = await shop.build(context="second", dockerfile="second/Dockerfile")
+    finally:
+        first.cancel()
+        await asyncio.wait({first})
+    assert "FROM" in result.log[0]
+
+
+@pytest.mark.slow
 async def test_unchanged_context_is_not_rebuilt(shop: BuildFixture) -> None:
     shop.write_file("web/Dockerfile", f"FROM {BASE}\nCOPY . /app\n")
     first = await shop.build(context="web", dockerfile="web/Dockerfile")
