@@ -2,19 +2,21 @@
 
 import sqlite3
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Protocol
 
 import docker
+import docker.errors
 
 from chaos import memory_provider, process_faults
+from chaos.application import DEFAULT_APPLICATION, Application
 from chaos.node import PROVIDER_SOCKET_VARIABLE, run_node
 from chaos.process_faults import Fault
 from iarnet.providers.docker.container_spec import APP_LABEL, COMPONENT_LABEL, NAME_LABEL, OWNER_LABEL
 from iarnet.providers.memory.provider import MemoryProvider
-from tests.contract.docker_engine import IMAGE, engine_url, sweeping_client
+from tests.contract.docker_engine import engine_url, sweeping_client
 from tests.e2e.harness import NodeProcess
 
 RECOVERY_TIMEOUT_S = 120.0
@@ -43,6 +45,7 @@ class ChaosEnvironment(Protocol):
     node: NodeProcess
     faults: Sequence[Fault]
     pause_s: tuple[float, float]
+    application: Application
 
     def list_instances(self) -> list[ObservedInstance]:
         """Return the instances that exist on the provider."""
@@ -60,8 +63,13 @@ class SqliteStoreMixin:
     node: NodeProcess
 
     def query_store(self, query: str) -> list[tuple[Any, ...]]:
-        with sqlite3.connect(f"file:{self.node.data / 'iarnet.db'}?mode=ro", uri=True) as store:
-            return store.execute(query).fetchall()
+        return query_sqlite_store(self.node, query)
+
+
+def query_sqlite_store(node: NodeProcess, query: str) -> list[tuple[Any, ...]]:
+    """Run a query against a node's store, without write access."""
+    with closing(sqlite3.connect(f"file:{node.data / 'iarnet.db'}?mode=ro", uri=True)) as store:
+        return store.execute(query).fetchall()
 
 
 @dataclass
@@ -71,6 +79,7 @@ class MemoryEnvironment(SqliteStoreMixin):
     faults: Sequence[Fault]
     name: str = "memory"
     pause_s: tuple[float, float] = (0.1, 0.8)
+    application: Application = DEFAULT_APPLICATION
 
     def list_instances(self) -> list[ObservedInstance]:
         return [
@@ -97,30 +106,37 @@ class DockerEnvironment(SqliteStoreMixin):
     faults: Sequence[Fault]
     name: str = "Docker"
     pause_s: tuple[float, float] = (0.2, 2.0)
+    application: Application = DEFAULT_APPLICATION
 
     def list_instances(self) -> list[ObservedInstance]:
-        listed = self.engine.containers(all=True, filters={"label": [f"{OWNER_LABEL}={self.node.owner}", NAME_LABEL]})
-        return [self._observe(each) for each in listed]
+        return list_engine_instances(self.engine, f"{OWNER_LABEL}={self.node.owner}")
 
     def list_other_resources(self) -> list[tuple[str, str]]:
-        filters = {"label": [f"{OWNER_LABEL}={self.node.owner}", APP_LABEL]}
-        networks = self.engine.networks(filters=filters)
-        volumes = self.engine.volumes(filters=filters)["Volumes"] or ()
-        return [(each["Labels"][APP_LABEL], each["Name"]) for each in (*networks, *volumes)]
+        return list_engine_resources(self.engine, f"{OWNER_LABEL}={self.node.owner}")
 
-    def _observe(self, container: dict[str, Any]) -> ObservedInstance:
-        labels = container["Labels"]
-        environment = self.engine.inspect_container(container["Id"])["Config"]["Env"]
+
+def list_engine_instances(engine: docker.APIClient, label: str) -> list[ObservedInstance]:
+    """Return the instances on an engine that have a label, given as `KEY` or `KEY=VALUE`."""
+    instances = []
+    for container in engine.containers(all=True, filters={"label": [label, NAME_LABEL]}):
+        try:
+            environment = engine.inspect_container(container["Id"])["Config"]["Env"]
+        except docker.errors.NotFound:
+            continue
+        labels, running = container["Labels"], container["State"] == "running"
         marker = next((entry.removeprefix("WORD=") for entry in environment if entry.startswith("WORD=")), "")
-        replica = int(labels[NAME_LABEL].rpartition("-")[2])
-        return ObservedInstance(
-            labels[NAME_LABEL],
-            labels[APP_LABEL],
-            labels[COMPONENT_LABEL],
-            replica,
-            marker,
-            container["State"] == "running",
-        )
+        name = labels[NAME_LABEL]
+        replica = int(name.rpartition("-")[2])
+        instances.append(ObservedInstance(name, labels[APP_LABEL], labels[COMPONENT_LABEL], replica, marker, running))
+    return instances
+
+
+def list_engine_resources(engine: docker.APIClient, label: str) -> list[tuple[str, str]]:
+    """Return `(app, name)` for the applications' networks and volumes on an engine that have a label."""
+    filters = {"label": [label, APP_LABEL]}
+    networks = engine.networks(filters=filters)
+    volumes = engine.volumes(filters=filters)["Volumes"] or ()
+    return [(each["Labels"][APP_LABEL], each["Name"]) for each in (*networks, *volumes)]
 
 
 def create_memory_node(directory: Path, **extra: str) -> NodeProcess:
@@ -163,22 +179,3 @@ def is_provider_reachable(process: NodeProcess, provider: str) -> bool:
     """Return whether the node can reach the provider now."""
     response = process.api("POST", f"/api/v1/providers/{provider}/test")
     return bool(response.is_success and response.json()["reachable"])
-
-
-APP_MANIFEST = f"""components:
-  front:
-    image: {IMAGE}
-    command: httpd -f -p 8080 -h /etc
-    kind: web
-    ports: [8080]
-    needs: [back]
-    health: {{type: tcp, interval: 1s, retries: 2}}
-    resources: {{memory: 16Mi}}
-  back:
-    image: {IMAGE}
-    command: httpd -f -p 8080 -h /etc
-    kind: web
-    ports: [8080]
-    health: {{type: tcp, interval: 1s, retries: 2}}
-    resources: {{memory: 16Mi}}
-"""

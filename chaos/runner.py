@@ -7,9 +7,9 @@ from dataclasses import dataclass, field
 from random import Random
 from threading import Event
 
-from chaos.environments import APP_MANIFEST, ChaosEnvironment
+from chaos.environments import ChaosEnvironment
 from chaos.workload import AcceptedChange, SimulatedUser
-from tests.e2e.repository import repository
+from tests.e2e.busybox import application
 
 _CONVERGENCE_TIMEOUT_S = 30.0
 _TABLES = {
@@ -76,10 +76,12 @@ def run_chaos(environment: ChaosEnvironment, outcome: ChaosResult, *, apps: int,
     occur.
     """
     random = Random(outcome.seed)
-    source = repository(environment.node.directory / "source", **{"iarnet.yaml": APP_MANIFEST})
+    components = environment.application.components
+    source = application(environment.node.directory / "source", *components.items())
     results = (outcome.changes, outcome.problems)
     users = [
-        SimulatedUser(environment.node, source.url, f"app{n}", Random(random.random()), *results) for n in range(apps)
+        SimulatedUser(environment.node, source.url, list(components), f"app{n}", Random(random.random()), *results)
+        for n in range(apps)
     ]
     for user in users:
         user.start()
@@ -138,6 +140,9 @@ def _check_state(environment: ChaosEnvironment, users: Sequence[SimulatedUser], 
         status = response.json()["status"] if response.is_success else "deleted"
         if status != expected.status:
             outcome.wrong_states.append(f"{app} is {status} instead of {expected.status}")
+        is_serving = environment.application.is_serving
+        if expected.is_running and is_serving and not is_serving(app):
+            outcome.wrong_states.append(f"{app} does not answer correctly")
 
 
 def _duplicates(names: Iterable[object]) -> list[str]:

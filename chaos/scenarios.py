@@ -10,6 +10,7 @@ from chaos.disk_faults import full_disk_environment, slow_disk_environment
 from chaos.engine_faults import private_engine_environment
 from chaos.environments import ChaosEnvironment, docker_environment, memory_environment
 from chaos.network_faults import remote_engine_environment
+from chaos.provider_faults import mixed_providers_environment
 from chaos.server_faults import servers_environment
 
 ENVIRONMENTS: dict[str, Callable[[Path], AbstractContextManager[ChaosEnvironment]]] = {
@@ -21,6 +22,7 @@ ENVIRONMENTS: dict[str, Callable[[Path], AbstractContextManager[ChaosEnvironment
     "slow disk": slow_disk_environment,
     "clock": clock_jump_environment,
     "network": remote_engine_environment,
+    "providers": mixed_providers_environment,
 }
 
 
@@ -75,5 +77,13 @@ SCENARIOS = {
         "the connection to a remote engine is cut for up to 8 s or stalls for up to 12 s, or the node is killed",
         {"network": 1},
         "chaos-network.md",
+    ),
+    "providers": Scenario(
+        "the controller, a peer, their Temporal servers or gateways, the Kubernetes API server or a pod is killed "
+        "with SIGKILL, while each application has components on Docker, on Kubernetes and on the peer",
+        {"providers": 1},
+        "chaos-providers.md",
+        min_faults=200,
+        apps=2,
     ),
 }

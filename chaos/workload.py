@@ -3,8 +3,9 @@
 import threading
 import time
 from collections import Counter
+from collections.abc import Sequence
 from copy import deepcopy
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from random import Random
 from typing import Any
 
@@ -13,7 +14,6 @@ import httpx
 from iarnet.planning.operation_batches import MIN_BATCH_SIZE
 from tests.e2e.harness import NodeProcess
 
-COMPONENTS = ("front", "back")
 CHANGE_TIMEOUT_S = 180.0
 """An accepted change that has not finished by then counts as lost. Requests are retried for as long."""
 _RETRY_S = 0.1
@@ -49,7 +49,7 @@ class AcceptedChange:
 class ExpectedState:
     """The expected state of an application. Every instance has `marker` in its `WORD` environment variable."""
 
-    replicas: dict[str, int] = field(default_factory=lambda: dict.fromkeys(COMPONENTS, 1))
+    replicas: dict[str, int] = field(default_factory=dict)
     marker: str = ""
     is_running: bool = False
     has_run: bool = False
@@ -75,6 +75,7 @@ class SimulatedUser(threading.Thread):
         self,
         node: NodeProcess,
         url: str,
+        components: Sequence[str],
         app: str,
         random: Random,
         changes: list[AcceptedChange],
@@ -88,6 +89,7 @@ class SimulatedUser(threading.Thread):
         self.stop_requested = threading.Event()
         self._node = node
         self._url = url
+        self._components = components
         self._random = random
 
     def run(self) -> None:
@@ -112,19 +114,17 @@ class SimulatedUser(threading.Thread):
         path, expected = f"/api/v1/apps/{self.app}", deepcopy(self.expected)
         if verb == "create":
             self._submit("POST", "/api/v1/apps", {"url": self._url, "name": self.app})
-            self.expected = ExpectedState(exists=True)
-            self._change(
-                "deploy", "POST", f"{path}/deploy", ExpectedState(is_running=True, has_run=True, exists=True)
-            )
+            self.expected = ExpectedState(dict.fromkeys(self._components, 1), exists=True)
+            self._change("deploy", "POST", f"{path}/deploy", replace(self.expected, is_running=True, has_run=True))
         elif verb == "change":
             # An application that never ran may not have been imported yet.
             fetch = not expected.has_run
             expected.is_running = expected.has_run = True
             expected.marker = f"{self._random.getrandbits(32):08x}"
-            overrides = {f"{component}.env.WORD": expected.marker for component in COMPONENTS}
+            overrides = {f"{component}.env.WORD": expected.marker for component in self._components}
             self._change("deploy", "POST", f"{path}/deploy", expected, {"settings": overrides, "fetch": fetch})
         elif verb == "scale":
-            component, number = self._random.choice(COMPONENTS), self._random.choice(_REPLICAS)
+            component, number = self._random.choice(self._components), self._random.choice(_REPLICAS)
             expected.replicas[component] = number
             self._change("scale", "POST", f"{path}/scale", expected, {"replicas": {component: number}})
         elif verb == "delete":

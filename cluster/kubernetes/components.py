@@ -15,7 +15,7 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
-from typing import Any
+from typing import Any, cast
 
 from cluster.hosts import ClusterError, Host, run_program
 from cluster.kubernetes.certificates import Authority
@@ -23,6 +23,7 @@ from cluster.kubernetes.certificates import Authority
 _POD_SUBNETS, _SERVICE_SUBNET, _API_SERVICE_IP = "10.133.0.0/16", "10.134.0.0/16", "10.134.0.1"
 _SANDBOX_IMAGE = "iarnet.invalid/pause:1"
 _CONTROL_GROUPS = Path("/sys/fs/cgroup")
+_RESTART_DELAY_S = 0.5
 _TIMEOUT_S = 240
 
 
@@ -69,6 +70,14 @@ class Components:
         self._wait_for("coredns", partial(self._get, f"http://{self._first.ip}:8181/ready"))
         self._wait_for("registry", partial(self._get, f"http://127.0.0.1:{self._registry_port}/v2/"))
         self._wait_for("mirror", partial(self._get, f"http://{self._first.ip}:5000/v2/"))
+
+    def supervise_api_server(self) -> None:
+        """Restart the API server whenever it ends, as the kubelet does on a real control plane. Never returns."""
+        while True:
+            process = self._processes["kube-apiserver"]
+            process.wait()
+            time.sleep(_RESTART_DELAY_S)
+            self._spawn("kube-apiserver", self._first, *cast("tuple[str, ...]", process.args))
 
     def _start_api_server(self) -> None:
         self._spawn("etcd", self._first, "etcd", f"--data-dir={self._data / 'etcd'}")
@@ -234,7 +243,8 @@ class Components:
 
     def _spawn(self, name: str, host: Host | None, *argv: str) -> None:
         """Start a program on a host, or in the machine's network."""
-        with (host or Host("/proc/thread-self/ns/net")).enter(), (self._logs / f"{name}.log").open("wb") as log:
+        mode = "ab" if name in self._processes else "wb"
+        with (host or Host("/proc/thread-self/ns/net")).enter(), (self._logs / f"{name}.log").open(mode) as log:
             self._processes[name] = subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=log, stderr=log, cwd="/")
 
     def _wait_for(self, name: str, is_ready: Callable[[], object]) -> None:

@@ -5,6 +5,7 @@ import os
 import shutil
 import signal
 import sys
+import threading
 from contextlib import ExitStack
 from pathlib import Path
 
@@ -37,6 +38,7 @@ def main(data: Path, record: Path) -> None:
         record.with_suffix(".tmp").write_text(json.dumps(details))
         record.with_suffix(".tmp").rename(record)
         signal.signal(signal.SIGCHLD, signal.SIG_IGN)  # the kernel then reaps orphaned processes
+        threading.Thread(target=components.supervise_api_server, daemon=True).start()
         sys.stdin.read()
 
 

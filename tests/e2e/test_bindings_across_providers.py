@@ -11,7 +11,7 @@ from tests.contract.docker_engine import IMAGE
 from tests.e2e.busybox import application, worker
 from tests.e2e.cluster import ClusterNode, create_cluster, start_network
 from tests.e2e.harness import until
-from tests.e2e.test_across_provider_types import forward_loopback_port
+from tests.e2e.mixed_network import forward_loopback_port
 from tests.kubernetes_cluster import KubernetesCluster
 from tests.kubernetes_links import link_hosts
 

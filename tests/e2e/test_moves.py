@@ -16,8 +16,8 @@ from iarnet.providers.docker.gateway_container import DEFAULT_BASE_IMAGE
 from iarnet.runtime.fault_injection import FAULT_POINTS
 from tests.e2e.cluster import Cluster, ClusterNode, create_cluster, start_network, start_nodes
 from tests.e2e.harness import until
+from tests.e2e.mixed_network import forward_loopback_port
 from tests.e2e.repository import repository
-from tests.e2e.test_across_provider_types import forward_loopback_port
 from tests.kubernetes_cluster import KubernetesCluster
 from tests.kubernetes_links import link_hosts
 

@@ -12,7 +12,7 @@ from chaos.scenarios import ENVIRONMENTS
 pytestmark = [pytest.mark.slow, pytest.mark.e2e, pytest.mark.docker, pytest.mark.timeout(600)]
 
 
-@pytest.mark.parametrize(("world", "kills", "apps"), [("memory", 40, 2), ("Docker", 10, 2)])
+@pytest.mark.parametrize(("world", "kills", "apps"), [("memory", 40, 2), ("Docker", 10, 2), ("providers", 8, 1)])
 def test_nothing_is_lost(tmp_path: Path, world: str, kills: int, apps: int) -> None:
     outcome = ChaosResult(world, secrets.randbelow(1_000_000), kills)
     with ENVIRONMENTS[world](tmp_path) as made:
