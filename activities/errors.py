@@ -10,15 +10,23 @@ from temporalio import activity
 from temporalio.exceptions import ActivityError, ApplicationError, FailureError, TimeoutError, TimeoutType
 from temporalio.worker import ActivityInboundInterceptor, ExecuteActivityInput, Interceptor
 
-from iarnet.errors import IarnetError, ProviderUnavailable, StoreUnavailable, Unauthorized, error_from_details
+from iarnet.errors import (
+    GatewayUnavailable,
+    IarnetError,
+    ProviderUnavailable,
+    StoreUnavailable,
+    Unauthorized,
+    error_from_details,
+)
 from iarnet.models.deployment import DeploymentFailure
 from iarnet.runtime import fault_injection
 from iarnet.secrets.base import SecretStore
 
 # Consecutive errors before an activity fails. The default lasts about 6 s. An unreachable provider gets 20 s, the
-# time an engine needs to restart. The store gets a minute, enough for a database failover or to free disk space.
+# time an engine needs to restart, and so does a gateway, which may run on a provider. The store gets a minute, enough
+# for a database failover or to free disk space.
 _DEFAULT_ERROR_LIMIT = 6
-_ERROR_LIMITS: dict[type[IarnetError], int] = {ProviderUnavailable: 8, StoreUnavailable: 12}
+_ERROR_LIMITS: dict[type[IarnetError], int] = {ProviderUnavailable: 8, GatewayUnavailable: 8, StoreUnavailable: 12}
 _UNEXPECTED_ERROR_LIMIT = 3
 
 

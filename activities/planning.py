@@ -399,7 +399,43 @@ class PlanningActivities:
         try:
             return (await self._create_placer(request, revision, snapshot)).place(scope, prepare.pins)
         except (InsufficientCapacity, VolumeUnavailable, StopUnconfirmed) as error:
-            raise _retryable_in_rollback(prepare, snapshot, error) from None
+            if prepare.compensation:
+                raise _retryable_in_rollback(prepare, snapshot, error) from None
+            # A watch repeats its own changes, and a plan reports the present state.
+            may_wait = not prepare.dry_run and request.cause not in ("heal", "recover")
+            if may_wait and isinstance(error, InsufficientCapacity):
+                await self._require_needed_providers(prepare, revision, snapshot, scope, error)
+            raise
+
+    async def _require_needed_providers(
+        self,
+        prepare: PrepareChangeInput,
+        revision: Revision,
+        snapshot: AppStateSnapshot,
+        scope: set[str] | None,
+        error: InsufficientCapacity,
+    ) -> None:
+        """Raise the retryable `ProviderUnavailable` if placement failed only because providers are unreachable.
+
+        They may be restarting, and a node that has just restarted has yet to hear from its peers.
+        """
+        down = {
+            state.info.id: state.model_copy(update={"status": "active"})
+            for state in snapshot.states.values()
+            if state.status == "unreachable"
+        }
+        if not down:
+            return
+        placer = await self._create_placer(
+            prepare.request, revision, replace(snapshot, states=snapshot.states | down)
+        )
+        try:
+            needed = ", ".join(sorted(down.keys() & placer.place(scope, prepare.pins).placement.provider_ids))
+        except (InsufficientCapacity, VolumeUnavailable, StopUnconfirmed):
+            return
+        if needed:
+            hint = f"Restore {needed} or add a provider, then run `iarnet retry {revision.app}`."
+            raise ProviderUnavailable(error.message, where=needed, component=error.component, hint=hint)
 
     async def _plan_network(
         self,

@@ -190,7 +190,7 @@ def test_docker_stops_in_the_middle(
         until(lambda: states(cut) == {"unreachable"}, "the node knows")
         assert (
             "Docker engine is unreachable"
-            in parse_cli_error(until(retried, "a retry is accepted"), "InsufficientCapacity", 1)["message"]
+            in parse_cli_error(until(retried, "a retry is accepted"), "ProviderUnavailable", 1)["message"]
         )
 
         proxy.restore()

@@ -13,7 +13,7 @@ from temporalio.worker import ActivityInboundInterceptor, ExecuteActivityInput
 
 from activities.errors import ActivityFailureInterceptor
 from activities.options import DEPLOY_OPTIONS, with_rollback_deadline
-from iarnet.errors import GatewayUnavailable, ProviderUnavailable, StoreUnavailable
+from iarnet.errors import GatewayUnavailable, ProviderError, ProviderUnavailable, StoreUnavailable
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 
 ERROR_LIMIT = 6
@@ -23,7 +23,7 @@ ERROR_LIMIT = 6
 class FailingActivity(ActivityInboundInterceptor):
     """An activity that fails until `fixed` is set."""
 
-    def __init__(self, error: type[Exception] = GatewayUnavailable) -> None:
+    def __init__(self, error: type[Exception] = ProviderError) -> None:
         self.fixed = False
         self._error = error
 
@@ -65,7 +65,9 @@ async def test_error_becomes_final_at_limit() -> None:
     assert [await is_final(intercepted, n) for n in range(1, ERROR_LIMIT + 1)] == [False] * (ERROR_LIMIT - 1) + [True]
 
 
-@pytest.mark.parametrize(("error", "limit"), [(ProviderUnavailable, 8), (StoreUnavailable, 12), (NoSpace, 12)])
+@pytest.mark.parametrize(
+    ("error", "limit"), [(ProviderUnavailable, 8), (GatewayUnavailable, 8), (StoreUnavailable, 12), (NoSpace, 12)]
+)
 async def test_outages_have_higher_limits(error: type[Exception], limit: int) -> None:
     """With the backoff of `activities.options`, that is 20 s for an engine and a minute for the store."""
     intercepted = interceptor(FailingActivity(error))

@@ -481,6 +481,20 @@ async def test_rollback_removes_recorded_but_uncreated_instance(harness: Plannin
     ]
 
 
+async def test_change_waits_only_for_a_provider_that_could_host_it(harness: PlanningHarness, tmp_path: Path) -> None:
+    await harness.set_provider_status(one="unreachable", two="active")
+    await harness.import_and_analyze(application(tmp_path / "repository", worker("web", placement="{provider: one}")))
+    prepare = await harness.begin(ChangeRequest(app="shop"))
+    with pytest.raises(ProviderUnavailable, match="No provider can host web") as caught:
+        await harness.plan(prepare)
+    assert (caught.value.where, caught.value.retryable) == ("one", True)
+    for change in ({"cause": "heal"}, {"avoid_providers": ("one",)}, {"settings": {"web.memory": "100000Gi"}}):
+        with pytest.raises(InsufficientCapacity):
+            await harness.plan(await harness.begin(ChangeRequest(app="shop").model_copy(update=change)))
+    with pytest.raises(InsufficientCapacity):
+        await harness.plan(prepare.model_copy(update={"dry_run": True}))
+
+
 async def test_rollback_waits_for_only_provider(harness: PlanningHarness, tmp_path: Path) -> None:
     """The provider is restarting, and no other one has capacity."""
     await harness.set_provider_status(one="active")
