@@ -89,6 +89,7 @@ def mixed_providers_environment(directory: Path) -> Iterator[MixedProvidersEnvir
             Fault("Kubernetes API server", 2, partial(_kill_api_server, network)),
             Fault("pod", 5, partial(_kill_pod, network)),
         ]
+        faults = [replace(fault, inject=partial(_inject_and_reconnect, network, fault)) for fault in faults]
         yield MixedProvidersEnvironment(network.controller, network, engines, faults, _create_application(network))
 
 
@@ -126,6 +127,18 @@ def _observe_pod(pod: dict[str, Any]) -> ObservedInstance:
     )
 
 
+def _inject_and_reconnect(network: Network, fault: Fault, random: Random) -> float:
+    """Inject a fault. Return the seconds until the controller reaches all providers again.
+
+    Otherwise consecutive faults would add up to an outage that is longer than a change waits for.
+    """
+    duration_s, started = fault.inject(random), time.monotonic()
+    for provider in ("k8s", network.peer.name):
+        is_reachable = partial(is_provider_reachable, network.controller, provider)
+        until(is_reachable, f"{provider} is reachable after the fault {fault.name!r}", RECOVERY_TIMEOUT_S)
+    return duration_s + time.monotonic() - started
+
+
 def _kill_gateway(node: NodeProcess, random: Random) -> float:
     """Kill a node's Envoy. Return the seconds until the node has started a replacement."""
 
@@ -152,7 +165,7 @@ def _kill_pod(network: Network, random: Random) -> float:
 
 
 def _kill_api_server(network: Network, random: Random) -> float:
-    """Kill the API server, which the cluster restarts. Return the seconds until the controller reaches it again."""
+    """Kill the API server, which the cluster restarts. Return the seconds until it has ended."""
     option = f"--advertise-address={network.kube.node_address}"
     [killed] = (
         process
@@ -162,5 +175,4 @@ def _kill_api_server(network: Network, random: Random) -> float:
     started = time.monotonic()
     killed.kill()
     until(lambda: not killed.is_running(), "the API server has ended")
-    until(lambda: is_provider_reachable(network.controller, "k8s"), "the cluster is reachable", RECOVERY_TIMEOUT_S)
     return time.monotonic() - started

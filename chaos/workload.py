@@ -134,13 +134,13 @@ class SimulatedUser(threading.Thread):
             self._change(verb, "POST", f"{path}/{verb}", expected)
 
     def _change(self, cause: str, method: str, path: str, expected: ExpectedState, body: Any = None) -> None:
-        """Request a change, sometimes cancel it, and wait for it. Unless it was cancelled, expect the new state."""
+        """Request a change, sometimes cancel it, and wait for it. If it succeeds, expect the new state."""
         run_id = self._submit(method, path, body, cause)
         cancelled = self._random.randrange(_CANCEL_ONE_IN) == 0 and self._cancel(run_id)
         deployment = self._wait_for_run(run_id)
         status, failure = deployment.get("status", ""), deployment.get("failure") or {}
         self.changes.append(AcceptedChange(self.app, cause, run_id, status, failure.get("message", ""), cancelled))
-        if status != "cancelled":
+        if status not in ("cancelled", "failed", "rolled-back"):
             self.expected = expected
 
     def _cancel(self, run_id: str) -> bool:
