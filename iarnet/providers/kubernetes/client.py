@@ -6,14 +6,16 @@ Objects are plain dictionaries: the generated models cost more to build than the
 import asyncio
 import contextlib
 import json
+import math
 import socket
+import time
 from collections import Counter
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Literal, Protocol
 from urllib.parse import urlsplit
 
-from iarnet.errors import NotFound, ProviderRefused, ProviderUnavailable
-from iarnet.providers.kubernetes.api_errors import translate_connection_error, translate_status
+from iarnet.errors import IarnetError, NotFound, ProviderRefused, ProviderUnavailable
+from iarnet.providers.kubernetes.api_errors import PermissionMissing, translate_connection_error, translate_status
 from iarnet.providers.kubernetes.kinds import Kind, Object, get_kind
 
 if TYPE_CHECKING:
@@ -24,6 +26,8 @@ FIELD_MANAGER = "iarnet"
 CONNECT_TIMEOUT_S = 5.0
 REQUEST_TIMEOUT_S = 30.0
 PAGE_SIZE = 500
+STARTUP_GRACE_S = 10.0
+"""For this long after a connection failure, a denial by RBAC is attributed to the API server's startup."""
 
 _THROTTLED_ATTEMPTS = 4
 _MAX_RETRY_AFTER_S = 5
@@ -72,6 +76,7 @@ class KubernetesClient:
         self._users: Counter[ApiClient] = Counter()
         self._connecting = asyncio.Lock()
         self._closing: set[asyncio.Task[None]] = set()
+        self._disconnected_at = -math.inf
 
     async def get(self, kind: Kind, namespace: str | None, name: str) -> Object | None:
         """Return an object from the server, or None if it doesn't exist."""
@@ -323,7 +328,15 @@ class KubernetesClient:
             else:
                 if response.status == 401:
                     self._report_outage()
-                raise translate_status(status, action=action, provider_id=self.provider_id)
+                raise self._translate_status(status, action)
+
+    def _translate_status(self, status: Object, action: str) -> IarnetError:
+        error = translate_status(status, action=action, provider_id=self.provider_id)
+        # A restarted API server accepts requests before it has loaded the roles, and denies them all until then.
+        if isinstance(error, PermissionMissing) and time.monotonic() - self._disconnected_at < STARTUP_GRACE_S:
+            hint = "The API server may still be starting. IARNet reconnects automatically."
+            return ProviderUnavailable(error.message, where=error.where, hint=hint)
+        return error
 
     async def _send(
         self,
@@ -409,6 +422,7 @@ class KubernetesClient:
         try:
             yield
         except (aiohttp.ClientError, OSError) as error:
+            self._disconnected_at = time.monotonic()
             raise translate_connection_error(
                 error, host=api.configuration.host, provider_id=self.provider_id
             ) from error

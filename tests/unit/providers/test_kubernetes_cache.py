@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from iarnet.errors import IarnetError, ProviderError, ProviderUnavailable
+from iarnet.providers.kubernetes import client
 from iarnet.providers.kubernetes.api_errors import PermissionMissing, ResourceVersionExpired
 from iarnet.providers.kubernetes.cache import Change, Watch
 from iarnet.providers.kubernetes.cluster import Cluster
@@ -206,6 +207,22 @@ async def test_forbidden_watch_is_retried_only_on_demand(api_server: FakeApiServ
     api_server.failures.clear()
     await cluster.cache.watch(CONFIG_MAP)
     assert api_server.count("list", "configmaps") == 2
+
+
+async def test_denial_right_after_an_outage_is_retryable(
+    api_server: FakeApiServer, cluster: Cluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    await api_server.stop()
+    with pytest.raises(ProviderUnavailable, match="unreachable"):
+        await cluster.client.list(CONFIG_MAP)
+    api_server.forbid("configmaps")
+    await api_server.start()
+    monkeypatch.setattr(client, "STARTUP_GRACE_S", 3600)
+    with pytest.raises(ProviderUnavailable, match="cannot list"):
+        await cluster.client.list(CONFIG_MAP)
+    monkeypatch.setattr(client, "STARTUP_GRACE_S", 0)
+    with pytest.raises(PermissionMissing):
+        await cluster.client.list(CONFIG_MAP)
 
 
 async def test_throttled_request_is_retried_a_few_times(api_server: FakeApiServer, cluster: Cluster) -> None:
