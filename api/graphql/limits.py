@@ -1,6 +1,6 @@
 """The limits of GraphQL operations; see decision 0245."""
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
@@ -26,6 +26,8 @@ MAX_REQUESTS = 50
 MAX_COST = 250_000
 LINK_COST = 10
 """The cost of a field that needs a lookup or a request. Any other value costs 1."""
+CHARACTERS_PER_COST = 100
+"""A scalar costs 1 more for each this many characters, so that a result has about 25 million of them at most."""
 MAX_OPERATIONS_PER_CONNECTION = 20
 
 
@@ -84,7 +86,7 @@ class Budget:
             hint = "Lower `limit`, or select `deployments`, `revisions`, `events` and `plan` on fewer objects."
             raise PayloadTooLarge(f"The operation needs more than {MAX_REQUESTS} requests.", where="query", hint=hint)
 
-    def charge_values(self, data: Any, selections: Iterable[Selection], json_keys: Mapping[str, str]) -> None:
+    def charge_values(self, data: Any, selections: Sequence[Selection], json_keys: Mapping[str, str]) -> None:
         """Count the values that `selections` takes from the JSON of a response, before any of them is resolved.
 
         `json_keys` maps the names of GraphQL fields to those of JSON properties.
@@ -93,6 +95,8 @@ class Budget:
             self.cost += len(data)
             for item in data:
                 self.charge_values(item, selections, json_keys)
+        elif not selections:
+            self.cost += len(str(data)) // CHARACTERS_PER_COST
         elif isinstance(data, dict):
             for selection in selections:
                 if not isinstance(selection, SelectedField):

@@ -339,6 +339,16 @@ async def test_expensive_operation_is_refused(
     assert f"more than {limits.MAX_REQUESTS} requests" in result["errors"][0]["message"]
 
 
+async def test_long_values_count_by_their_length(
+    shop: ApiContext, client: httpx.AsyncClient, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(limits, "MAX_COST", 40)
+    query = '{ application(app: "shop") { ' + " ".join(f"a{n}: description" for n in range(20)) + " } }"
+    assert "errors" not in await execute(client, query)
+    (await client.patch("/api/v1/apps/shop", json={"description": "x" * 200})).raise_for_status()
+    assert "cost" in (await read_error(client, query))["message"]
+
+
 async def test_standard_introspection_is_within_the_limits(client: httpx.AsyncClient) -> None:
     assert "AppView" in {each["name"] for each in (await fetch(client, get_introspection_query()))["types"]}
 
