@@ -230,6 +230,9 @@ class ApiClient:
 
 
 def _api_path(path: tuple[str, ...]) -> str:
+    # A URL parser resolves these, which would turn the deletion of a preview into that of its application.
+    if name := next((part for part in path if part in (".", "..")), None):
+        raise InvalidInput(f"`{name}` is not a valid name.", where=name, hint="Check the command's arguments.")
     return "/api/v1/" + "/".join(quote(part, safe="") for part in path)
 
 

@@ -26,6 +26,11 @@ type transport struct {
 }
 
 func (t *transport) Do(request *http.Request) (*http.Response, error) {
+	// The generated code has already resolved dot segments. A final one leaves a slash, and the path of the parent.
+	if strings.HasSuffix(request.URL.Path, "/") {
+		message := "A name cannot be empty, `.` or `..`."
+		return nil, &Error{Code: api.CodeInvalidInput, Message: message, Where: "path", Hint: "Check the arguments."}
+	}
 	ctx, cancel := context.WithCancelCause(request.Context())
 	body := &guardedBody{request: request, ctx: ctx, cancel: cancel, timeout: t.timeout}
 	body.timer = time.AfterFunc(t.timeout, func() { cancel(errSilent) })

@@ -110,6 +110,12 @@ def test_idempotency_key_repeats_the_response(sdk: Sdk, running: NodeProcess, re
     assert other != first, "another key imports the repository again"
 
 
+def test_dot_segment_is_not_a_name(sdk: Sdk, running: NodeProcess) -> None:
+    """Resolved, it would reach another operation, such as the deletion of an application instead of its preview."""
+    [error] = sdk.call(running.url, running.token, "delete-app", "..")
+    assert (error["code"], error["where"]) == ("InvalidInput", "path")
+
+
 def test_errors_are_those_of_the_api(sdk: Sdk, running: NodeProcess, stopped: str, viewer_token: str) -> None:
     for token, command, method, path, code in (
         (viewer_token, ("delete-app", stopped), "DELETE", f"apps/{stopped}", "Forbidden"),

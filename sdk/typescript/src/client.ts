@@ -64,6 +64,7 @@ export class Client {
     this.#send = (request) => sendRequest(request, timeoutMs);
     this.#reconnectMs = reconnectMs;
     this.api = createClient<paths>({ baseUrl: this.#url, headers: this.#headers, fetch: this.#send });
+    this.api.use({ onRequest: ({ params }) => checkNames(Object.values(params.path ?? {})) });
   }
 
   /** Wait for a deployment or another run to succeed. Throws the error that it failed with, or `Cancelled`. */
@@ -116,6 +117,7 @@ export class Client {
   }
 
   #follow(path: string[], query: Record<string, unknown>, signal: AbortSignal | undefined) {
+    checkNames(path);
     const url = new URL(`${this.#url}/api/v1/${path.map(encodeURIComponent).join("/")}`);
     for (const [name, value] of Object.entries(query)) {
       if (value !== undefined) url.searchParams.set(name, String(value));
@@ -124,6 +126,13 @@ export class Client {
       this.#send(new Request(url, { headers: { ...this.#headers, ...headers }, signal }));
     return readEvents(connect, new RetryBudget(this.#reconnectMs), url.origin);
   }
+}
+
+/** Refuse dot segments. A URL parser resolves them, so the request would reach another operation. */
+function checkNames(names: unknown[]): undefined {
+  if (!names.some((name) => name === "." || name === "..")) return;
+  const message = "A name cannot be `.` or `..`.";
+  throw new IarnetError({ code: "InvalidInput", message, where: "path", hint: "Check the arguments." });
 }
 
 function logProblem({ instance, message }: Schemas["LogProblem"]): void {

@@ -1,6 +1,6 @@
 """HTTP clients that raise an `IarnetError` for every failed request."""
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
 from typing import Any
 
@@ -15,6 +15,11 @@ UNREACHABLE_HINT = "Check the URL, and that the node is running."
 class HttpClient(httpx.Client):
     """The synchronous HTTP client."""
 
+    def build_request(self, method: str, url: httpx.URL | str, **options: Any) -> httpx.Request:
+        """Build a request. Raises `InvalidInput` if a name or a header cannot be sent."""
+        _check_request(url, options.get("headers"))
+        return super().build_request(method, url, **options)
+
     def send(self, request: httpx.Request, **options: Any) -> httpx.Response:
         """Send a request and return its successful response."""
         with translate_errors(self.base_url):
@@ -27,6 +32,11 @@ class HttpClient(httpx.Client):
 
 class AsyncHttpClient(httpx.AsyncClient):
     """The asynchronous HTTP client."""
+
+    def build_request(self, method: str, url: httpx.URL | str, **options: Any) -> httpx.Request:
+        """Build a request. Raises `InvalidInput` if a name or a header cannot be sent."""
+        _check_request(url, options.get("headers"))
+        return super().build_request(method, url, **options)
 
     async def send(self, request: httpx.Request, **options: Any) -> httpx.Response:
         """Send a request and return its successful response."""
@@ -46,6 +56,15 @@ def translate_errors(url: httpx.URL) -> Iterator[None]:
     except httpx.TransportError as error:
         message = f"The node is unreachable: {str(error) or type(error).__name__}"
         raise NodeUnreachable(message, where=str(url), hint=UNREACHABLE_HINT) from error
+
+
+def _check_request(url: httpx.URL | str, headers: Mapping[str, str] | None) -> None:
+    # httpx resolves dot segments, which would turn the deletion of a preview into that of its application.
+    if {".", ".."} & {*str(url).split("/")}:
+        raise InvalidInput("A name cannot be `.` or `..`.", where="path", hint="Check the arguments.")
+    for name, value in (headers or {}).items():
+        if not (value.isascii() and value.isprintable()):
+            raise InvalidInput("A header has an invalid value.", where=name, hint="Use printable ASCII characters.")
 
 
 def _is_failure(response: httpx.Response) -> bool:
