@@ -17,7 +17,7 @@ import pytest
 from iarnet.gateway.envoy.process.paths import prepare_envoy_paths
 from tests.contract.docker_engine import sweeping_client
 from tests.e2e.busybox import application, render_manifest, server
-from tests.e2e.harness import NodeProcess, until
+from tests.e2e.harness import NodeProcess, run_node, until
 from tests.e2e.load import generate_load
 
 pytestmark = [pytest.mark.e2e, pytest.mark.docker]
@@ -91,6 +91,18 @@ def rotation(node: NodeProcess, instance: str) -> Iterator[Rotation]:
 def envoy(node: NodeProcess) -> psutil.Process:
     record: dict[str, Any] = json.loads((node.data / "gateway" / "process.json").read_text())
     return psutil.Process(record["pid"])
+
+
+@pytest.mark.slow
+def test_idle_envoy_stops_with_a_node_that_has_crashed_before(tmp_path: Path, docker_url: str) -> None:
+    with run_node(tmp_path / "node", docker_url) as node:
+        node.ok("deploy", application(tmp_path / "idle", server()).url, "--name", "idle-envoy")
+        node.ok("delete", "idle-envoy", "--yes")
+        process = envoy(node)
+        node.kill()
+        node.up()
+        node.down()
+        until(lambda: not process.is_running() or process.status() == psutil.STATUS_ZOMBIE, "Envoy has stopped")
 
 
 def test_a_new_revision_loses_no_request(running: NodeProcess, repositories: Path) -> None:

@@ -69,12 +69,14 @@ async def open_node_gateways(
     provider_id = get_local_provider_id(settings)
     noop = NoopGateway(store.traffic, provider_id)
     is_enabled = settings.docker.host_network and (
-        settings.gateway.enabled or await _retain_disabled_envoy(settings, store)
+        settings.gateway.enabled or await _retain_envoy_if_used(settings, store)
     )
     if not is_enabled:
         yield NodeGateways(noop, list_remote, provider_id, store.traffic)
         return
     async with AsyncExitStack() as stack:
+        # Stop an idle Envoy that a crashed process left running, and that this one never needed.
+        stack.push_async_callback(_retain_envoy_if_used, settings, store)
         used = partial(_is_used, store, provider_id, include_domains=settings.gateway.enabled)
         lazy = LazyGateway(partial(_start_envoy, stack, settings, store, secrets, mesh), used, noop)
         stack.push_async_callback(lazy.aclose)
@@ -103,8 +105,8 @@ async def _is_used(store: Store, provider_id: str, *, include_domains: bool) -> 
     return bool(await store.traffic.is_gateway_used(provider_id) or (include_domains and await store.domains.list()))
 
 
-async def _retain_disabled_envoy(settings: Settings, store: Store) -> bool:
-    """Return whether a disabled Envoy is still running and has services. Stop it if it has none."""
+async def _retain_envoy_if_used(settings: Settings, store: Store) -> bool:
+    """Return whether Envoy is running and has services. Stop it if it has none."""
     if not (settings.data_dir / "gateway").exists():
         return False
     find_envoy, stop_envoy = await asyncio.to_thread(_import_process_control)
