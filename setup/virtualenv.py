@@ -43,7 +43,8 @@ def main() -> None:
 
 
 def _fingerprint(interpreter: str) -> str:
-    digest = hashlib.sha256(f"{interpreter} {sys.version}".encode())
+    # The real path is the same whether or not the environment is activated.
+    digest = hashlib.sha256(os.path.realpath(interpreter).encode())
     for name in ("pyproject.toml", "requirements.lock"):
         digest.update((ROOT / name).read_bytes())
     return digest.hexdigest()
