@@ -104,10 +104,16 @@ class DataRetentionMachine(RuleBasedStateMachine):
 
     @initialize(actions=st.permutations(ACTIONS))
     def deploy_and_write_markers(self, actions: list[str]) -> None:
-        """Start on the chosen provider. Placement prefers the second engine whenever the application fits there."""
+        """Start on the chosen provider. Placement usually prefers the second engine if the application fits."""
         self.actions = actions
         self.commit(store_memory_mib=2 * SECOND_MEMORY_MIB if self.provider == LOCAL else 32)
-        self.node.ok("deploy", self.source.url, "--name", self.app)
+        # The scores depend on how much of this machine's memory is in use.
+        other = LOCAL if self.provider == SECOND else SECOND
+        self.node.ok("providers", "cordon", other)
+        try:
+            self.node.ok("deploy", self.source.url, "--name", self.app)
+        finally:
+            self.node.ok("providers", "uncordon", other)
         self.record_revision()
         assert {instance["provider_id"] for instance in self.list_instances()} == {self.provider}
         for role, paths in MARKERS.items():
