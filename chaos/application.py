@@ -16,10 +16,12 @@ class Application:
         components: The entry of each component in `iarnet.yaml`, by its name.
         is_serving: Returns whether the running application of the given name answers a request correctly. Without
             it, only the instances are checked.
+        has_idle_copy: One more copy is deployed before the faults, and not changed afterwards.
     """
 
     components: Mapping[str, str]
     is_serving: Callable[[str], bool] | None = None
+    has_idle_copy: bool = False
 
 
 DEFAULT_APPLICATION = Application(

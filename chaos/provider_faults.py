@@ -106,7 +106,10 @@ def _create_application(network: Network) -> Application:
         place("back", API, network.peer.name),
     ]
     return Application(
-        dict(components), lambda app: network.get(network.controller.address(app, "front")) == "frontmiddleback"
+        dict(components),
+        is_serving=lambda app: network.get(network.controller.address(app, "front")) == "frontmiddleback",
+        # It keeps the peer's provider in use. An unused one is not listed while its node is dead.
+        has_idle_copy=True,
     )
 
 

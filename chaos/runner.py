@@ -83,6 +83,10 @@ def run_chaos(environment: ChaosEnvironment, outcome: ChaosResult, *, apps: int,
         SimulatedUser(environment.node, source.url, list(components), f"app{n}", Random(random.random()), *results)
         for n in range(apps)
     ]
+    idle = []
+    if environment.application.has_idle_copy:
+        idle.append(SimulatedUser(environment.node, source.url, list(components), "idle", random, *results))
+        idle[0].deploy_once()
     for user in users:
         user.start()
     try:
@@ -95,7 +99,7 @@ def run_chaos(environment: ChaosEnvironment, outcome: ChaosResult, *, apps: int,
         for user in users:
             user.join()
     if environment.node.is_responding:
-        _wait_for_convergence(environment, users, outcome)
+        _wait_for_convergence(environment, [*users, *idle], outcome)
     else:
         outcome.problems.append("the node is not responding at the end of the run")
 

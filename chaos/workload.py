@@ -91,6 +91,7 @@ class SimulatedUser(threading.Thread):
         self._url = url
         self._components = components
         self._random = random
+        self._cancels = True
 
     def run(self) -> None:
         try:
@@ -98,6 +99,11 @@ class SimulatedUser(threading.Thread):
                 self._perform(self._choose_action())
         except Exception as error:
             self.problems.append(f"{self.app}: {error!r}")
+
+    def deploy_once(self) -> None:
+        """Create and deploy the application, in place of running the thread."""
+        self._cancels = False
+        self._perform("create")
 
     def _choose_action(self) -> str:
         if not self.expected.exists:
@@ -136,7 +142,7 @@ class SimulatedUser(threading.Thread):
     def _change(self, cause: str, method: str, path: str, expected: ExpectedState, body: Any = None) -> None:
         """Request a change, sometimes cancel it, and wait for it. If it succeeds, expect the new state."""
         run_id = self._submit(method, path, body, cause)
-        cancelled = self._random.randrange(_CANCEL_ONE_IN) == 0 and self._cancel(run_id)
+        cancelled = self._cancels and self._random.randrange(_CANCEL_ONE_IN) == 0 and self._cancel(run_id)
         deployment = self._wait_for_run(run_id)
         status, failure = deployment.get("status", ""), deployment.get("failure") or {}
         self.changes.append(AcceptedChange(self.app, cause, run_id, status, failure.get("message", ""), cancelled))
