@@ -49,9 +49,9 @@ class HostedNode(NodeProcess):
     def cli(self, *words: str, timeout_s: float = 300.0) -> CommandResult:
         return run_cli(words, self.environment, self.directory, timeout_s, self.host.netns)
 
-    def api(self, method: str, path: str, body: Any = None) -> httpx.Response:
+    def api(self, method: str, path: str, body: Any = None, headers: dict[str, str] | None = None) -> httpx.Response:
         with self.host.enter():
-            return super().api(method, path, body)
+            return super().api(method, path, body, headers)
 
     def wait_for_run(self, answer: httpx.Response, within_s: float = 300.0) -> Any:
         with self.host.enter():
