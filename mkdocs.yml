@@ -164,3 +164,4 @@ nav:
           - "Chaos: network": reports/chaos-network.md
           - "Chaos: full disk": reports/chaos-disk.md
           - "Chaos: clock": reports/chaos-clock.md
+          - "Chaos: Docker, Kubernetes and a peer": reports/chaos-providers.md
