@@ -203,6 +203,8 @@ def test_job_runs_once_per_tick_across_a_restart(node: NodeProcess) -> None:
     # The workflow sets the attribute only if it has started a run.
     query = 'WorkflowType = "ScheduledJob" AND IarnetApp = "reports"'
     until(is_started_by_temporal, "Temporal has started a run", 150)
+    # A run that is still open at the restart would make the node skip the missed tick.
+    until(lambda: all(run["finished_at"] for run in list_runs(node, "reports")), "that run has finished")
     node.kill()
     missed = datetime.now(UTC).replace(second=0, microsecond=0) + timedelta(minutes=1)
     until(lambda: datetime.now(UTC) > missed, "a tick has passed while the node is down", 90)
