@@ -402,7 +402,7 @@ class PlanningActivities:
             if prepare.compensation:
                 raise _retryable_in_rollback(prepare, snapshot, error) from None
             # A watch repeats its own changes, and a plan reports the present state.
-            may_wait = not prepare.dry_run and request.cause not in ("heal", "recover")
+            may_wait = not prepare.dry_run and request.cause not in ("heal", "recover", "migrate")
             if may_wait and isinstance(error, InsufficientCapacity):
                 await self._require_needed_providers(prepare, revision, snapshot, scope, error)
             raise
