@@ -9,7 +9,8 @@ from typing import Any
 from iarnet.rpc.buildkit_pb2 import Status
 
 _ANSI = re.compile(r"\x1b(?:\[[0-9;?]*[ -/]*[@-~]|\][^\x07\x1b]*(?:\x07|\x1b\\)|[@-_])|[\x00-\x08\x0b-\x1f\x7f]")
-_STEP = re.compile(r"(?:Step \d+/\d+ : |\[(?:[^\]]{1,200} )?\d+/\d+\] )(\S+)")
+# BuildKit pads a step's number to the width of the total, after an optional stage name: `[ 2/10]`, `[build  2/10]`.
+_STEP = re.compile(r"(?:Step \d+/\d+ : |\[(?:[^\]]{0,200} )?\d+/\d+\] )(\S+)")
 _TRACE_ID, _BASE_IMAGE_STEP = "moby.buildkit.trace", "[internal] load metadata for "
 _ERROR_PREFIX = re.compile(r"^(failed to (solve( with frontend [\w.]+)?|create LLB definition): )+")
 _DIGEST = re.compile(r"@sha256:[0-9a-f]{64}")

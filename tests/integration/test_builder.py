@@ -289,8 +289,21 @@ async def test_build_returns_labeled_image_and_log(shop: BuildFixture) -> None:
 
 
 @pytest.mark.slow
-async def test_log_shows_base_image_that_a_concurrent_build_copies_from(shop: BuildFixture) -> None:
-    shop.write_file("first/Dockerfile", f"FROM scratch\nCOPY --from={BASE} / /\nRUN echo {shop.app} && sleep 765\n")
+async def test_log_shows_padded_step_numbers_of_a_long_dockerfile(shop: BuildFixture) -> None:
+    shop.write_file("Dockerfile", f"FROM {BASE}\nRUN echo {shop.app} && false\n" + "RUN true\n" * 8)
+    lines: list[str] = []
+    with pytest.raises(BuildFailed):
+        await shop.build(lines=lines, dockerfile="Dockerfile")
+    assert f"[ 2/10] RUN echo {shop.app} && false" in lines[: lines.index(shop.app)]
+    assert "FROM" in lines[0]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "instructions", [f"FROM scratch\nCOPY --from={BASE} / /\n", f"FROM {BASE}\n"], ids=["unnumbered", "padded"]
+)
+async def test_log_shows_base_image_that_a_concurrent_build_has_named(shop: BuildFixture, instructions: str) -> None:
+    shop.write_file("first/Dockerfile", f"{instructions}RUN echo {shop.app} && sleep 765\n" + "RUN true\n" * 8)
     shop.write_file("second/Dockerfile", f"FROM {BASE}\nRUN echo {shop.app}\n")
     builder, reached = shop.builder(), asyncio.Event()
     request = await shop.request(builder, context="first", dockerfile="first/Dockerfile")

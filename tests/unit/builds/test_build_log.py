@@ -85,3 +85,11 @@ def test_reports_failed_step_not_cancelled_ones() -> None:
     concurrent = Step(digest="b", name="[build 2/2] RUN make", started=b"", error="the process is already dead")
     output, _ = render(trace_message(vertexes=[broken, concurrent]), {"error": "failed to solve: exit code: 1"})
     assert output.step == broken.name
+
+
+def test_shows_steps_with_padded_numbers() -> None:
+    names = ["[ 1/10] FROM a", "[build  2/10] WORKDIR /app", "[ 3/10] RUN make"]
+    steps = [Step(digest=name, name=name, started=b"") for name in names]
+    output, lines = render(trace_message(vertexes=steps))
+    assert lines == names
+    assert (output.step, output.instruction) == ("[ 3/10] RUN make", "RUN")
