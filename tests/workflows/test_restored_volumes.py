@@ -48,6 +48,7 @@ async def test_moved_component_waits_for_a_confirmation(client: Client, tmp_path
         assert await wait_for_error(await harness.start_move("db")) is None
         if is_stopped:  # then no instance on the target shows that anything has happened
             assert await change(client, "StopApp") is None
+            await client.get_workflow_handle(f"watch.{APP}").result()  # it may outlive the stop briefly
             await harness.watch_activities().ensure_watch(APP)  # the harness expects one
     await restore(harness, tmp_path)
     store = harness.store
