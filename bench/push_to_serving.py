@@ -24,7 +24,7 @@ from tests.contract.docker_engine import IMAGE
 from tests.e2e.harness import HTTP, InstalledNode, NodeProcess, run_node, until
 from tests.e2e.load import generate_load
 from tests.e2e.repository import Repository, repository
-from tests.integration.gateway_harness import free_port
+from tests.ports import find_free_port
 from tests.webhooks import build_push
 
 APP = "site"
@@ -86,7 +86,7 @@ def _measure(directory: Path, options: Options) -> list[BenchmarkResult]:
 
 def _create_site(directory: Path) -> tuple[Repository, int]:
     """Create a repository with two built services, and return it with the port of the one that changes."""
-    ports = {"web": free_port(), "docs": free_port()}
+    ports = {"web": find_free_port(), "docs": find_free_port()}
     files = {f"{name}__Dockerfile": _DOCKERFILE for name in ports} | {f"{name}__index.html": name for name in ports}
     compose = "services:\n" + "".join(_SERVICE.format(name=name, port=port) for name, port in ports.items())
     return repository(directory, **{"compose.yaml": compose, **files}), ports["web"]

@@ -21,8 +21,8 @@ from tests.e2e.busybox import application, server, worker
 from tests.e2e.harness import HTTP, NodeProcess, run_node
 from tests.e2e.repository import example
 from tests.e2e.tasks import describe_script, submit
-from tests.e2e.test_peer_commands import find_free_address
 from tests.integration.test_git import GitHandler, GitHttpServer
+from tests.ports import find_free_address, find_free_port
 
 MAIN_NODE, PEER_NODE = "lab-1", "lab-2"
 _LIFETIME_S = 3600
@@ -55,7 +55,7 @@ def serve_repositories(root: Path) -> Iterator[str]:
 def run_demo_node(directory: Path) -> Iterator[NodeProcess]:
     """Run a node that accepts peers and domains on free loopback ports."""
     settings = {key: find_free_address() for key in ("IARNET_PEER_LISTEN_ADDR", "IARNET_NETWORK__JOIN_LISTEN_ADDR")}
-    settings |= {f"IARNET_GATEWAY__{key}_PORT": find_free_address().split(":")[1] for key in ("HTTP", "HTTPS")}
+    settings |= {f"IARNET_GATEWAY__{key}_PORT": str(find_free_port()) for key in ("HTTP", "HTTPS")}
     settings |= {"IARNET_GIT__ALLOW_HTTP": "true", "IARNET_GIT__ALLOW_PRIVATE_HOSTS": "true"}
     with run_node(directory, engine_url(), kind=NamedNode, **settings) as node:
         yield node

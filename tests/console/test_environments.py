@@ -10,14 +10,14 @@ from tests.console.browser import Inspect, assert_accessible
 from tests.console.test_tasks import WAIT_MS
 from tests.e2e.busybox import application, server
 from tests.e2e.harness import NodeProcess, run_node
-from tests.integration.gateway_harness import free_port
+from tests.ports import find_free_port
 
 pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
 
 
 @pytest.fixture(scope="module")
 def node(tmp_path_factory: pytest.TempPathFactory, docker_url: str) -> Iterator[NodeProcess]:
-    ports = {"IARNET_GATEWAY__HTTP_PORT": str(free_port()), "IARNET_GATEWAY__HTTPS_PORT": str(free_port())}
+    ports = {"IARNET_GATEWAY__HTTP_PORT": str(find_free_port()), "IARNET_GATEWAY__HTTPS_PORT": str(find_free_port())}
     with run_node(tmp_path_factory.mktemp("node"), docker_url, **ports) as made:
         yield made
 

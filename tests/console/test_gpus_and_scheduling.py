@@ -24,7 +24,7 @@ from tests.console.test_tasks import (
 from tests.devices import configure_devices, create_device
 from tests.e2e.harness import NodeProcess, run_node, until
 from tests.e2e.tasks import describe_script, get_task, submit, wait_for_end
-from tests.e2e.test_peer_commands import find_free_address
+from tests.ports import find_free_address
 
 pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
 

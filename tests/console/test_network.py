@@ -11,7 +11,7 @@ from playwright.sync_api import Locator, Page, expect
 from tests.console.browser import BrowserErrors, assert_accessible
 from tests.e2e.busybox import application, worker
 from tests.e2e.harness import NodeProcess, run_node
-from tests.e2e.test_peer_commands import find_free_address
+from tests.ports import find_free_address
 
 pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
 

@@ -3,7 +3,6 @@
 import os
 import pwd
 import shutil
-import socket
 import subprocess
 import tempfile
 import time
@@ -14,6 +13,7 @@ from pathlib import Path
 import pytest
 
 from tests.conftest import skip_missing
+from tests.ports import find_free_port
 
 BIN = Path(os.environ.get("IARNET_TEST_POSTGRES", "/usr/lib/postgresql/15/bin"))
 READY_TIMEOUT_S = 60
@@ -42,7 +42,7 @@ def temporary_cluster() -> Iterator[str]:
             "--locale=C.UTF-8",
         ]
         subprocess.run(initdb, user=user, cwd=directory, check=True, stdout=subprocess.DEVNULL)
-        port = _free_port()
+        port = find_free_port()
         settings = [f"port={port}", "listen_addresses=127.0.0.1", f"unix_socket_directories={directory}", "fsync=off"]
         options = [argument for setting in settings for argument in ("-c", setting)]
         with (directory / "log").open("w") as log:
@@ -86,13 +86,6 @@ def _prepare_user(directory: Path) -> str | None:
         return None
     shutil.chown(directory, "postgres")
     return pwd.getpwnam("postgres").pw_name
-
-
-def _free_port() -> int:
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        port: int = probe.getsockname()[1]
-        return port
 
 
 def _wait_until_ready(server: "subprocess.Popen[bytes]", port: int, log: Path) -> None:

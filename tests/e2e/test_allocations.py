@@ -13,8 +13,8 @@ from tests.contract.docker_engine import sweeping_client
 from tests.e2e.busybox import application, worker
 from tests.e2e.harness import NodeProcess, until
 from tests.e2e.tasks import IMAGE, MIB, describe_script, get_task, read_output, submit, wait_for_end
-from tests.e2e.test_peer_commands import find_free_address
 from tests.e2e.test_peer_provider import Pair
+from tests.ports import find_free_address
 
 pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
 

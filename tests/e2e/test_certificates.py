@@ -12,8 +12,8 @@ import pytest
 
 from tests.e2e.busybox import application, server
 from tests.e2e.harness import NodeProcess, run_node, until
-from tests.integration.gateway_harness import free_port
 from tests.integration.pebble_server import PebbleServer, run_pebble
+from tests.ports import find_free_port
 
 pytestmark = [pytest.mark.slow, pytest.mark.e2e, pytest.mark.docker]
 
@@ -58,7 +58,7 @@ class AcmeNode:
 
 @pytest.fixture(scope="module")
 async def acme_node(tmp_path_factory: pytest.TempPathFactory, docker_url: str) -> AsyncIterator[AcmeNode]:
-    folder, http_port, https_port = tmp_path_factory.mktemp("node"), free_port(), free_port()
+    folder, http_port, https_port = tmp_path_factory.mktemp("node"), find_free_port(), find_free_port()
     async with run_pebble(folder, http_port) as pebble:
         settings = {
             "IARNET_GATEWAY__HTTP_PORT": str(http_port),

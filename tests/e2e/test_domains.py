@@ -14,11 +14,11 @@ from tests.certificate_signer import Signer
 from tests.e2e.busybox import application, render_manifest, server
 from tests.e2e.harness import NodeProcess, run_node, until
 from tests.e2e.test_gateway import greeting
-from tests.integration.gateway_harness import free_port
+from tests.ports import find_free_port
 
 pytestmark = [pytest.mark.e2e, pytest.mark.docker]
 
-HTTP_PORT, HTTPS_PORT = free_port(), free_port()
+HTTP_PORT, HTTPS_PORT = find_free_port(), find_free_port()
 
 
 @pytest.fixture(scope="module")

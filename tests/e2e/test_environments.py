@@ -16,12 +16,12 @@ from tests.e2e.engine import list_engine_objects
 from tests.e2e.harness import HTTP, NodeProcess, run_node, until
 from tests.e2e.leftovers import read_column
 from tests.e2e.repository import Repository, repository
-from tests.integration.gateway_harness import free_port
+from tests.ports import find_free_port
 from tests.webhooks import DELETED, Webhook, build_pull_request, build_push
 
 pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
 
-HTTP_PORT, HTTPS_PORT = free_port(), free_port()
+HTTP_PORT, HTTPS_PORT = find_free_port(), find_free_port()
 DOCKERFILE = f"FROM {IMAGE}\nCOPY index.html /pages/index.html\n"
 
 
@@ -114,7 +114,7 @@ def wait_for_page(node: NodeProcess, app: str, preview: str, text: str) -> None:
 def test_a_promotion_releases_the_same_image_with_the_targets_settings(
     running: NodeProcess, repositories: Path
 ) -> None:
-    app, staging, port = "envshop", "envshop-staging", free_port()
+    app, staging, port = "envshop", "envshop-staging", find_free_port()
     source = create_shop(repositories / app)
     (secrets := repositories / "secrets.env").write_text("DSN=shared\nPAYMENT_KEY=live\n")
     options = ("--env", "TITLE=Shop", "--env", "STAGE=production", "--secret-env-file", str(secrets))

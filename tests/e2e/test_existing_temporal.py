@@ -24,6 +24,7 @@ from tests.e2e.engine import list_engine_objects
 from tests.e2e.harness import PROGRAMS, NodeProcess, run_node, until
 from tests.e2e.threaded_relay import run_relay
 from tests.integration.remote_engine import CertificateAuthority, mutual_tls
+from tests.ports import find_free_port
 from workers.node import utc_now
 from workers.temporal.client import connect_temporal
 
@@ -52,7 +53,7 @@ class Server:
 
 @pytest.fixture(scope="module")
 def temporal(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Server]:
-    port, ui_port = free_port(), free_port()
+    port, ui_port = find_free_port(), find_free_port()
     log = tmp_path_factory.mktemp("temporal") / "log"
     with log.open("wb") as output:
         command = ["server", "start-dev", "--ip", "127.0.0.1", "--port", str(port), "--ui-port", str(ui_port)]
@@ -214,9 +215,3 @@ def healthy(server: Server) -> bool:
     command = [str(PROGRAMS / "temporal"), "operator", "cluster", "health", "--address", server.address]
     assert psutil.pid_exists(server.process.pid)
     return subprocess.run(command, capture_output=True, timeout=60, check=False).returncode == 0
-
-
-def free_port() -> int:
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        return int(probe.getsockname()[1])

@@ -24,7 +24,7 @@ from tests.e2e.engine import find_container, list_engine_objects
 from tests.e2e.harness import NodeProcess, until
 from tests.e2e.leftovers import find_leaks, read_column
 from tests.e2e.repository import Repository, repository
-from tests.integration.gateway_harness import free_port
+from tests.ports import find_free_port
 
 pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.timeout(600)]
 
@@ -358,7 +358,7 @@ def scenario(tmp_path_factory: pytest.TempPathFactory, docker_url: str) -> Itera
     db = worker("db", volumes="{data: /data}", secrets="{PASSWORD: db/password}")
     source = repository(place / "source", web__Dockerfile=DOCKERFILE)
     source.write("iarnet.yaml", render_manifest(db) + WEB).commit()
-    ports = {"IARNET_GATEWAY__HTTP_PORT": str(free_port()), "IARNET_GATEWAY__HTTPS_PORT": str(free_port())}
+    ports = {"IARNET_GATEWAY__HTTP_PORT": str(find_free_port()), "IARNET_GATEWAY__HTTPS_PORT": str(find_free_port())}
     made = NodeProcess(place / "node", docker_url, extra={"IARNET_FAULTS": str(faults), **ports})
     with sweeping_client(docker_url, made.name) as engine:
         try:

@@ -14,8 +14,8 @@ from iarnet.providers.kubernetes.names import OWNER_LABEL
 from tests.contract.docker_engine import IMAGE, sweeping_client
 from tests.e2e.harness import NodeProcess, until
 from tests.e2e.repository import repository
-from tests.e2e.test_peer_commands import find_free_address
 from tests.kubernetes_cluster import KubernetesCluster
+from tests.ports import find_free_address
 
 pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
 

@@ -1,6 +1,5 @@
 """The commands, routes and events that show peers, with real nodes on loopback."""
 
-import socket
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack
 from pathlib import Path
@@ -12,6 +11,7 @@ from tests.certificate_signer import Signer
 from tests.contract.docker_engine import engine_url, sweeping_client
 from tests.e2e.gossip_state import query_state
 from tests.e2e.harness import NodeProcess, until
+from tests.ports import find_free_address
 
 pytestmark = [pytest.mark.e2e, pytest.mark.slow]
 
@@ -37,11 +37,6 @@ def start_node(tmp_path: Path) -> Iterator[StartNode]:
             return node
 
         yield start
-
-
-def find_free_address() -> str:
-    with socket.create_server(("127.0.0.1", 0)) as probe:
-        return f"127.0.0.1:{probe.getsockname()[1]}"
 
 
 def get(node: NodeProcess, path: str) -> Any:

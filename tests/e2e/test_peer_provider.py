@@ -14,7 +14,7 @@ from tests.contract.docker_engine import IMAGE, sweeping_client
 from tests.e2e.busybox import application, server, worker
 from tests.e2e.engine import find_container, list_engine_objects
 from tests.e2e.harness import NodeProcess, until
-from tests.e2e.test_peer_commands import find_free_address
+from tests.ports import find_free_address
 
 pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
 

@@ -11,8 +11,8 @@ from iarnet.providers.base import LOCAL_PROVIDER_ID
 from tests.contract.docker_engine import IMAGE, sweeping_client
 from tests.e2e.busybox import application, server, worker
 from tests.e2e.harness import NodeProcess, until
-from tests.e2e.test_peer_commands import find_free_address
 from tests.e2e.test_peer_provider import Pair
+from tests.ports import find_free_address
 
 pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
 

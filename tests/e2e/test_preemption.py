@@ -12,8 +12,8 @@ from tests.devices import configure_gpus
 from tests.e2e.harness import NodeProcess, until
 from tests.e2e.tasks import IMAGE, MIB, describe_script, get_task, read_output, submit, wait_for_end, wait_for_output
 from tests.e2e.test_allocations import allocate, get_allocation, get_reserved_mib
-from tests.e2e.test_peer_commands import find_free_address
 from tests.e2e.test_peer_provider import Pair
+from tests.ports import find_free_address
 
 pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
 

@@ -11,7 +11,7 @@ from tests.contract.docker_engine import sweeping_client
 from tests.contract.process_harness import create_public_directory, require_sandbox
 from tests.e2e.harness import NodeProcess, until
 from tests.e2e.tasks import IMAGE, MIB, describe_script, get_task, read_output, submit, wait_for_end, wait_for_output
-from tests.e2e.test_peer_commands import find_free_address
+from tests.ports import find_free_address
 
 pytestmark = [pytest.mark.e2e]
 

@@ -17,8 +17,8 @@ from tests.conftest import skip_missing
 from tests.contract.docker_engine import IMAGE
 from tests.e2e.harness import HTTP, NodeProcess, until
 from tests.e2e.repository import repository
-from tests.e2e.test_peer_commands import find_free_address
 from tests.monitoring_files import ROOT, list_dashboard_queries
+from tests.ports import find_free_address
 
 pytestmark = pytest.mark.slow
 

@@ -4,9 +4,7 @@ The file's own commands and settings are used; only hosts, ports and paths are r
 """
 
 import os
-import random
 import re
-import socket
 import subprocess
 import sys
 from collections.abc import Callable, Iterator, Mapping
@@ -22,6 +20,7 @@ from tests.contract import postgres
 from tests.contract.docker_engine import sweeping_client
 from tests.e2e.harness import PROGRAMS, NodeProcess, until
 from tests.e2e.node_fork import exit_with_parent
+from tests.ports import find_free_port
 
 ROOT = Path(__file__).parents[2]
 FILE = ROOT / "docker-compose.temporal.yml"
@@ -114,7 +113,7 @@ def run_topology(directory: Path, docker_url: str) -> Iterator[Topology]:
             programs,
             {**schema["environment"], "SQL_HOST": host, "SQL_PORT": port},
         )
-        ports = {f"{name}_PORT": port for name, port in zip(_PORTS, _free_ports(len(_PORTS)), strict=True)}
+        ports = {f"{name}_PORT": find_free_port() for name in _PORTS}
         settings = {
             **services["temporal"]["environment"],
             **ports,
@@ -154,20 +153,6 @@ def run_processes(docker_url: str, *processes: NodeProcess) -> Iterator[None]:
         finally:
             for process in processes:
                 process.cleanup()
-
-
-def _free_ports(count: int) -> Iterator[int]:
-    """Yield ports above those of test nodes and below 32,768, which is the limit of Temporal's column."""
-    candidates = random.sample(range(30_600, 32_768), 50 * count)
-    for port in candidates:
-        with socket.socket() as probe:
-            if not probe.connect_ex(("127.0.0.1", port)):
-                continue
-        count -= 1
-        yield port
-        if not count:
-            return
-    raise AssertionError("no ports are free")
 
 
 def _programs() -> Path:

@@ -2,15 +2,11 @@
 
 import asyncio
 import json
-import os
-import random
 import re
-import socket
 from collections import Counter
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
+from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager, suppress
 from datetime import UTC, datetime
-from itertools import cycle
 from pathlib import Path
 from typing import Any
 
@@ -29,22 +25,13 @@ from iarnet.models.source import GitSource
 from iarnet.models.traffic import EndpointLoad, Service
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from iarnet.store.sql import SqlStore
+from tests.ports import find_free_port
 from tests.stores import new_store
 
 PROVIDER = "local"
 WITHIN_S = 10.0
 GIT = GitSource(url="https://example.org/shop.git")
 _PAUSE_S = 0.01
-
-
-def _worker_ports() -> Iterator[int]:
-    """Cycle through this xdist worker's share of the ports, shuffled because another test run may be active."""
-    number = int(os.environ.get("PYTEST_XDIST_WORKER", "gw0").removeprefix("gw"))
-    share = range(30_600 + number, 32_700, int(os.environ.get("PYTEST_XDIST_WORKER_COUNT", "1")))
-    return cycle(random.sample(share, len(share)))
-
-
-_PORTS = _worker_ports()
 
 
 class Replica:
@@ -122,9 +109,9 @@ class GatewayHarness:
         self.store = store
         self.paths = paths
         self.envoy = envoy
-        self.port = free_port()
+        self.port = find_free_port()
         self.publish_address = "127.0.0.1"
-        self.ingress = IngressConfig("127.0.0.1", free_port(), free_port(), paths.access_log)
+        self.ingress = IngressConfig("127.0.0.1", find_free_port(), find_free_port(), paths.access_log)
         self.secrets = EncryptedSecretStore(MemoryCiphertextStore(), b"k" * 32)
         self.ads = AdsServer()
         self.is_local = True
@@ -339,16 +326,3 @@ async def http_get(url: str) -> str:
         return repr(error)
     connection.close()
     return text if status == 200 else str(status)
-
-
-def free_port() -> int:
-    """Return a free port between the nodes' port range and the kernel's ephemeral range.
-
-    Each xdist worker has its own share and cycles through it, because a port that is free may already be promised to
-    a test.
-    """
-    while True:
-        port = next(_PORTS)
-        with socket.socket() as probe, suppress(OSError):
-            probe.bind(("0.0.0.0", port))
-            return port

@@ -18,7 +18,8 @@ from iarnet.certificates.internal_ca import InternalCA
 from iarnet.models.domains import AcmeChallenge
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from tests.conftest import skip_missing
-from tests.integration.gateway_harness import WITHIN_S, free_port
+from tests.integration.gateway_harness import WITHIN_S
+from tests.ports import find_free_port
 from workers.node import utc_now
 
 SETUP = Path(__file__).parents[2] / "setup"
@@ -56,12 +57,12 @@ class PebbleServer:
 async def run_pebble(work_dir: Path, http_port: int = 0) -> AsyncIterator[PebbleServer]:
     """Run Pebble. An `http_port` of 0 picks a free port."""
     binaries = await asyncio.to_thread(_pebble_binaries)
-    directory, management, dns_port, dns_management = [free_port() for _ in range(4)]
+    directory, management, dns_port, dns_management = [find_free_port() for _ in range(4)]
     server = PebbleServer(
         f"https://localhost:{directory}/dir",
         f"https://localhost:{management}",
         f"http://127.0.0.1:{dns_management}",
-        http_port or free_port(),
+        http_port or find_free_port(),
         work_dir / "pebble-ca.pem",
     )
     await _write_tls_files(work_dir)

@@ -13,7 +13,7 @@ import httpx
 from iarnet.models.registry import RegistryCredential
 from tests.conftest import skip_missing
 from tests.e2e.harness import until
-from tests.e2e.test_peer_commands import find_free_address
+from tests.ports import find_free_address
 
 USERNAME, PASSWORD = "ada", "correct horse:battery"
 _BCRYPT_HASH = "$2b$04$yd4JjW6FYuS36gob3XopquRt3oeLXdWRKfJssjUl5FWFPKW/YxsgW"

@@ -9,6 +9,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from tests.conftest import skip_missing
+from tests.ports import find_free_port
 
 SSHD = shutil.which("sshd", path="/usr/sbin:/usr/bin:/usr/local/sbin:/usr/local/bin")
 _START_TIMEOUT_S = 20.0
@@ -24,7 +25,7 @@ class Sshd:
         directory.chmod(0o700)
         self._directory = directory
         self._command_log = directory / "commands.log"
-        self.port = _free_port()
+        self.port = find_free_port()
         self._make_host_key()
 
     @property
@@ -101,9 +102,3 @@ def make_key(path: Path) -> str:
 def _is_listening(port: int) -> bool:
     with socket.socket() as probe:
         return probe.connect_ex(("127.0.0.1", port)) == 0
-
-
-def _free_port() -> int:
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        return int(probe.getsockname()[1])

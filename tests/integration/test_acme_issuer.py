@@ -21,8 +21,8 @@ from iarnet.errors import (
 )
 from iarnet.models.domains import AcmeChallenge
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
-from tests.integration.gateway_harness import free_port
 from tests.integration.pebble_server import BLOCKED, ChallengeServer, PebbleServer, run_pebble
+from tests.ports import find_free_port
 from workers.node import utc_now
 
 pytestmark = pytest.mark.slow
@@ -158,7 +158,7 @@ async def unresponsive_server(port: int = 0) -> AsyncIterator[int]:
 
 
 async def test_non_acme_server_is_unavailable(pebble: PebbleServer, secrets: EncryptedSecretStore) -> None:
-    port = free_port()
+    port = find_free_port()
     gone = await issue_error(make_issuer(pebble, secrets, directory=f"http://127.0.0.1:{port}/"))
     assert isinstance(gone, AuthorityUnavailable)
     async with ChallengeServer().serving(port):
@@ -177,7 +177,7 @@ async def test_rate_limit_reports_retry_after(pebble: PebbleServer, secrets: Enc
         writer.write(head.encode() + b"content-type: application/problem+json\r\n\r\n" + body)
         writer.close()
 
-    port = free_port()
+    port = find_free_port()
     async with await asyncio.start_server(limit, "127.0.0.1", port):
         error = await issue_error(make_issuer(pebble, secrets, directory=f"http://127.0.0.1:{port}/"))
     assert isinstance(error, RateLimited)

@@ -9,15 +9,9 @@ import pytest
 
 from iarnet.models.traffic import Route, RouteBackend
 from tests.contract.store.test_firewall import build_rule
-from tests.integration.gateway_harness import (
-    WITHIN_S,
-    GatewayHarness,
-    Replica,
-    free_port,
-    instance,
-    run_gateway_harness,
-)
+from tests.integration.gateway_harness import WITHIN_S, GatewayHarness, Replica, instance, run_gateway_harness
 from tests.integration.test_gateway_domains import OTHER, SHOP, SIGNER, DomainHarness
+from tests.ports import find_free_port
 
 pytestmark = pytest.mark.slow
 
@@ -65,7 +59,7 @@ async def collect_instances(http: httpx.AsyncClient, url: str, count: int = 20) 
 
 async def test_only_trusted_proxies_set_forwarding_headers(harness: GatewayHarness) -> None:
     await trust_proxies(harness)
-    published = free_port()
+    published = find_free_port()
     await harness.serve(harness.service(host_port=published))
     replica = await harness.replica()
     await DomainHarness(harness).add(allow_http=True)
@@ -89,7 +83,7 @@ async def test_only_trusted_proxies_set_forwarding_headers(harness: GatewayHarne
 
 
 async def test_without_trusted_proxies_no_client_sets_the_url(harness: GatewayHarness) -> None:
-    published = free_port()
+    published = find_free_port()
     await harness.serve(harness.service(host_port=published))
     replica = await harness.replica()
     await send(PROXY, f"http://127.0.0.1:{published}", FORWARDED)
@@ -174,7 +168,7 @@ async def test_a_client_address_keeps_its_instance_until_that_ends(harness: Gate
 
 async def test_client_affinity_uses_the_address_from_a_trusted_proxy(harness: GatewayHarness) -> None:
     await trust_proxies(harness)
-    published = free_port()
+    published = find_free_port()
     await harness.serve(harness.service(session_affinity="client-ip", host_port=published))
     for number in range(3):
         await harness.replica(number)

@@ -26,10 +26,10 @@ from tests.integration.gateway_harness import (
     GatewayHarness,
     Replica,
     eventually,
-    free_port,
     instance,
     run_gateway_harness,
 )
+from tests.ports import find_free_port
 
 pytestmark = pytest.mark.slow
 
@@ -464,7 +464,7 @@ async def test_rejected_domain_does_not_affect_others(domains_env: DomainHarness
     replica = await harness.replica()
     await domains_env.add(allow_http=True)
     await harness.store.apps.create("other", GIT)
-    await harness.store.traffic.set_services("other", PROVIDER, [harness.service(app="other", port=free_port())])
+    await harness.store.traffic.set_services("other", PROVIDER, [harness.service(app="other", port=find_free_port())])
     for host in ("a.example.org", "b.example.org"):
         await domains_env.add(host, app="other", allow_http=True)
     await harness.stop_node()

@@ -23,11 +23,11 @@ from tests.integration.gateway_harness import (
     Replica,
     eventually,
     eventually_closed,
-    free_port,
     http_get,
     instance,
     run_gateway_harness,
 )
+from tests.ports import find_free_port
 
 pytestmark = pytest.mark.slow
 
@@ -132,7 +132,7 @@ async def test_rejected_change_reports_reason_and_keeps_serving(harness: Gateway
     first = await harness.replica()
     blocker = await asyncio.start_server(lambda reader, writer: writer.close(), "127.0.0.1", 0)
     port = blocker.sockets[0].getsockname()[1]
-    other = harness.service("web", port=free_port())
+    other = harness.service("web", port=find_free_port())
     with pytest.raises(GatewayRefused, match="Address already in use") as raised:
         await harness.serve(harness.service(host_port=port), other)
     assert raised.value.where == f"shop/127.0.0.1:{port}/tcp"
@@ -169,7 +169,7 @@ async def test_published_and_internal_listener_can_share_port(
     await harness.stop_node()
     harness.publish_address = "0.0.0.0"
     await harness.start_node()
-    port = free_port()
+    port = find_free_port()
     await harness.serve(harness.service(), harness.service("web", port=port, host_port=port))
     first = await harness.replica()
     for _ in range(2):
@@ -194,7 +194,7 @@ async def test_port_taken_during_downtime_affects_only_its_listener(
     harness: GatewayHarness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("iarnet.gateway.envoy.xds.server._RETRY_INTERVAL_S", 0.2)
-    published = free_port()
+    published = find_free_port()
     await harness.serve(harness.service(host_port=published))
     first = await harness.replica()
     await harness.stop_node()

@@ -32,7 +32,8 @@ from iarnet.models.tunnels import TunnelAddress
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from iarnet.store.sql import SqlStore
 from tests.contract.store.builders import begin_input
-from tests.integration.gateway_harness import GIT, ContinuousLoad, Replica, eventually, free_port, http_get, instance
+from tests.integration.gateway_harness import GIT, ContinuousLoad, Replica, eventually, http_get, instance
+from tests.ports import find_free_port
 from tests.stores import new_store
 
 ADDRESSES = {"near": "127.0.1.1", "far": "127.0.1.2"}
@@ -43,8 +44,8 @@ class Providers:
 
     def __init__(self, store: SqlStore, directory: Path, stack: AsyncExitStack) -> None:
         self.store = store
-        self.port = free_port()
-        self.ingress = IngressConfig("127.0.0.1", free_port(), free_port())
+        self.port = find_free_port()
+        self.ingress = IngressConfig("127.0.0.1", find_free_port(), find_free_port())
         self.mesh = GatewayMesh(store, "near")
         self.gateways: dict[str, EnvoyGateway] = {}
         self.mesh.list_gateways = lambda: self.gateways
@@ -60,8 +61,10 @@ class Providers:
         await local.start_envoy(paths, concurrency=2)
         self._stack.push_async_callback(local.stop_envoy, paths)
         secrets = EncryptedSecretStore(MemoryCiphertextStore(), b"k" * 32)
-        ingress = self.ingress if id == "near" else IngressConfig("127.0.0.1", free_port(), free_port())
-        host = TunnelHost(paths.directory, self._list_addresses, admin.quit, listen_ip="127.0.0.1", port=free_port())
+        ingress = self.ingress if id == "near" else IngressConfig("127.0.0.1", find_free_port(), find_free_port())
+        host = TunnelHost(
+            paths.directory, self._list_addresses, admin.quit, listen_ip="127.0.0.1", port=find_free_port()
+        )
         self.gateways[id] = gateway = EnvoyGateway(
             self.store.traffic,
             id,

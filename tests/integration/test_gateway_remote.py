@@ -41,11 +41,11 @@ from tests.integration.gateway_harness import (
     GatewayHarness,
     Replica,
     eventually,
-    free_port,
     http_get,
     instance,
 )
 from tests.integration.remote_engine import CertificateAuthority, mutual_tls, relay, ssh_host
+from tests.ports import find_free_port
 from tests.stores import new_store
 from workers.wiring.local_envoy import start_local_gateway
 from workers.wiring.remote_envoy import start_remote_gateway
@@ -297,7 +297,7 @@ async def test_outdated_container_is_replaced_and_reached_through_a_tunnel(
 
     settings = Settings(data_dir=tmp_path, network=NetworkSettings(advertise_addr="127.0.0.1"))
     secrets = EncryptedSecretStore(MemoryCiphertextStore(), bytes(32))
-    replica = Replica("iarnet-shop-api-r1-0", "127.0.0.2", free_port())
+    replica = Replica("iarnet-shop-api-r1-0", "127.0.0.2", find_free_port())
     async with AsyncExitStack() as stack:
         store = await new_store(tmp_path / "iarnet.db", lambda: datetime.now(UTC))
         stack.push_async_callback(store.aclose)

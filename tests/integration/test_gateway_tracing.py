@@ -12,9 +12,10 @@ from opentelemetry.proto.trace.v1.trace_pb2 import Span
 from iarnet.gateway.envoy.config.request_tracing import TRACING, RequestTracing
 from iarnet.gateway.envoy.process.admin import EnvoyAdminClient
 from iarnet.models.domains import Domain
-from tests.integration.gateway_harness import GatewayHarness, Replica, eventually, free_port, run_gateway_harness
+from tests.integration.gateway_harness import GatewayHarness, Replica, eventually, run_gateway_harness
 from tests.integration.remote_engine import CertificateAuthority
 from tests.otlp_receiver import Collector, read_attributes, run_collector
+from tests.ports import find_free_port
 
 pytestmark = pytest.mark.slow
 
@@ -109,7 +110,7 @@ async def test_collector_is_verified_and_gets_its_headers(harness: GatewayHarnes
 
 async def test_unreachable_collector_fails_no_request(harness: GatewayHarness) -> None:
     replica = await harness.replica()
-    await restart_with(harness, RequestTracing(f"http://localhost:{free_port()}/v1/traces", 1))
+    await restart_with(harness, RequestTracing(f"http://localhost:{find_free_port()}/v1/traces", 1))
 
     async def has_failed_to_export() -> bool:
         assert (await send(harness.url, replica)).endswith("-01")

@@ -19,11 +19,11 @@ from tests.integration.gateway_harness import (
     Replica,
     eventually,
     eventually_closed,
-    free_port,
     http_get,
     instance,
     run_gateway_harness,
 )
+from tests.ports import find_free_port
 
 
 @pytest.fixture
@@ -33,7 +33,7 @@ async def harness(tmp_path: Path) -> AsyncIterator[GatewayHarness]:
 
 
 async def test_requests_reach_an_admitted_instance(harness: GatewayHarness) -> None:
-    published = free_port()
+    published = find_free_port()
     await harness.serve(harness.service(host_port=published))
     first = await harness.replica()
     assert await http_get(harness.url) == first.name
@@ -236,7 +236,7 @@ async def test_route_changes_under_load_lose_no_requests(harness: GatewayHarness
 
 
 async def test_omits_route_to_removed_component(harness: GatewayHarness) -> None:
-    web = harness.service("web", port=free_port())
+    web = harness.service("web", port=find_free_port())
     await harness.serve(harness.service(), web)
     first, other = await harness.replica(), Replica("iarnet-shop-web-r1-0", "127.0.0.9", web.port)
     await other.start()

@@ -23,11 +23,11 @@ from tests.integration.gateway_harness import (
     GatewayHarness,
     Replica,
     eventually,
-    free_port,
     http_get,
     instance,
     run_gateway_harness,
 )
+from tests.ports import find_free_port
 
 pytestmark = pytest.mark.slow
 
@@ -70,7 +70,7 @@ async def admit_instance(harness: GatewayHarness, service: Service) -> None:
 
 
 async def test_counts_requests_by_status_and_route(harness: GatewayHarness) -> None:
-    published = free_port()
+    published = find_free_port()
     await harness.serve(harness.service(host_port=published))
     first = await harness.replica()
     first.failing = True
@@ -158,7 +158,7 @@ async def test_counts_tcp_and_udp_traffic_and_connection_errors(
     harness: GatewayHarness,
 ) -> None:
     tcp, udp, gone = (
-        harness.service(name, port=free_port(), protocol=protocol)
+        harness.service(name, port=find_free_port(), protocol=protocol)
         for name, protocol in (("db", "tcp"), ("dns", "udp"), ("gone", "tcp"))
     )
     await harness.serve(tcp, udp, gone)
@@ -195,7 +195,7 @@ async def test_counts_tcp_and_udp_traffic_and_connection_errors(
 
 
 async def test_failed_grpc_call_counts_as_error(harness: GatewayHarness) -> None:
-    service = harness.service("rpc", port=free_port(), protocol="grpc")
+    service = harness.service("rpc", port=find_free_port(), protocol="grpc")
     await harness.serve(service)
     await admit_instance(harness, service)
 

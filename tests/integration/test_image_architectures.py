@@ -28,8 +28,8 @@ from tests.contract.peer_harness import create_archive, create_peer_pair
 from tests.contract.provider_harness import docker_harness
 from tests.e2e.busybox import worker
 from tests.e2e.harness import until
-from tests.e2e.test_peer_commands import find_free_address
 from tests.integration.test_peer_images import create_layer
+from tests.ports import find_free_address
 from tests.stores import new_store
 from tests.unit.activities.test_failover import Cluster
 from tests.unit.activities.test_planning import OWNER, clock

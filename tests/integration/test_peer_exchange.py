@@ -2,7 +2,6 @@
 
 import asyncio
 import random
-import socket
 import tracemalloc
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import AsyncExitStack
@@ -29,6 +28,7 @@ from iarnet.rpc.peer_pb2 import ProviderExchangeRequest
 from tests.e2e.harness import until
 from tests.integration.documented_peer import call_documented, get_message_types
 from tests.integration.member_credentials import Network, now
+from tests.ports import find_free_address
 from workers.process.grpc_server import run_in_background
 
 DOCUMENTED_PROVIDER = {"id": "docker-001", "name": "lab", "type": "docker", "host": "lab", "port": 2376, "status": 1}
@@ -73,11 +73,6 @@ def describe(name: str, address: str = "") -> NodeInfo:
         id=f"{name}-docker", type="docker", labels={"a": "b"}, total=Resources(cpu_millis=1)
     )
     return NodeInfo(id=f"id-{name}", name=name, address=address, region="eu", providers=(provider,))
-
-
-def find_free_address() -> str:
-    with socket.create_server(("127.0.0.1", 0)) as probe:
-        return f"127.0.0.1:{probe.getsockname()[1]}"
 
 
 async def wait_for(condition: Callable[[], object], description: str) -> None:

@@ -35,8 +35,8 @@ from tests.e2e.harness import NodeProcess, run_node, until
 from tests.e2e.repository import Repository, repository
 from tests.e2e.tasks import describe_script
 from tests.e2e.temporal_client import connect_client
-from tests.e2e.test_peer_commands import find_free_address
 from tests.peers import build_peer
+from tests.ports import find_free_address
 from tests.replay.histories import decrypt_history, save_history
 from workers.recovery.missing_workflows import is_workflow_running
 

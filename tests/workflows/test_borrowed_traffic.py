@@ -23,7 +23,8 @@ from iarnet.network.base import PeerMethods
 from iarnet.providers.base import LOCAL_PROVIDER_ID
 from iarnet.sharing.traffic import BorrowedGateways
 from iarnet.store.sql import SqlStore
-from tests.integration.gateway_harness import GIT, eventually_closed, free_port, http_get
+from tests.integration.gateway_harness import GIT, eventually_closed, http_get
+from tests.ports import find_free_port
 from tests.stores import new_store
 from tests.workflows.owner_node import OwnerNode, build_spec, clock, open_owner, until
 from workers.wiring.gateways import open_node_gateways
@@ -102,7 +103,9 @@ async def _borrow(node: OwnerNode, name: str, store: SqlStore, methods: PeerMeth
     network = await scope.provider.ensure_network("shop")
     instance = await scope.deploy(build_spec(command=("sh", "-c", SERVE, name), epoch=0), {})
     location = {"address": network.addresses[0], "subnet": network.subnet, "bridge": network.bridge}
-    service = Service(app="shop", component="web", provider_id="owner", port=8080, host_port=free_port(), **location)
+    service = Service(
+        app="shop", component="web", provider_id="owner", port=8080, host_port=find_free_port(), **location
+    )
     member = Member(id=scope.scope.origin_id, name=name, expires_at=clock())
     borrower = Borrower(member, store, methods, service, instance.model_copy(update={"provider_id": "owner"}))
     gateway = borrower.create_gateway()

@@ -19,7 +19,7 @@ from iarnet.models.resources import MIB
 from iarnet.providers.docker.borrowed_images import name_borrowed_image
 from iarnet.sharing import leases
 from tests.contract.docker_engine import IMAGE, engine_url
-from tests.integration.gateway_harness import free_port
+from tests.ports import find_free_port
 from tests.workflows.owner_node import OwnerNode, build_spec, open_owner, until
 
 pytestmark = [pytest.mark.docker, pytest.mark.slow]
@@ -35,7 +35,7 @@ async def node(client: Client, tmp_path: Path) -> AsyncIterator[OwnerNode]:
 
 
 async def test_cannot_reach_or_shadow_a_service_on_the_owners_loopback(node: OwnerNode) -> None:
-    scope, port, connections = await node.get_scope(), free_port(), []
+    scope, port, connections = await node.get_scope(), find_free_port(), []
 
     def accept(_: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         connections.append(writer)
