@@ -200,6 +200,7 @@ def test_readded_provider_keeps_its_instances(engineless: NodeProcess, repositor
         wire.restore()
         engineless.ok(*add)
         until(lambda: engineless.instances("embers").keys() == before.keys(), "all of it is known again")
+        until(lambda: engineless.api("GET", "/api/v1/apps/embers").json()["addresses"], "it is published again")
         until(lambda: httpx.get(engineless.address("embers")).text == "ok\n", "it receives traffic again")
         assert start_times(engine, "embers") == before
         # The healing change still holds the application while it verifies the instances.
