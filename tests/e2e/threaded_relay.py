@@ -35,8 +35,10 @@ def run_relay(to: str, context: ssl.SSLContext | None = None) -> Iterator[Thread
     opened = relay(to, context)
     try:
         made = asyncio.run_coroutine_threadsafe(opened.__aenter__(), loop).result(10)
-        yield ThreadedRelay(loop, made)
-        asyncio.run_coroutine_threadsafe(opened.__aexit__(None, None, None), loop).result(10)
+        try:
+            yield ThreadedRelay(loop, made)
+        finally:
+            asyncio.run_coroutine_threadsafe(opened.__aexit__(None, None, None), loop).result(10)
     finally:
         loop.call_soon_threadsafe(loop.stop)
         thread.join(10)
