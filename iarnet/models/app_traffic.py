@@ -1,6 +1,6 @@
 """An app's traffic configuration as one gateway sees it, and the documents from which it is derived."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import Self
 
 from pydantic import Field
@@ -43,6 +43,14 @@ class AppTraffic(Value):
     def all_endpoints(self) -> tuple[Endpoint, ...]:
         """The endpoints on all providers."""
         return (*self.endpoints, *self.imported)
+
+    def can_reach(self, endpoint: Endpoint, working: Mapping[str, set[str]]) -> bool:
+        """Return whether tunnels lead to all services of an imported endpoint. TCP and UDP have separate tunnels.
+
+        `working` holds the transports whose tunnels work, by provider ID.
+        """
+        needed = {service.transport for service in self.services if endpoint.serves(service)}
+        return endpoint.provider_id in working and needed <= working[endpoint.provider_id]
 
     def with_endpoint(self, endpoint: Endpoint) -> Self:
         """Return a copy with one of this provider's endpoints added or replaced, in the store's order."""

@@ -172,6 +172,10 @@ async def test_every_protocol_reaches_a_remote_endpoint(pair: tuple[Site, Site])
     writer.write_eof()
     assert await asyncio.wait_for(reader.read(), WITHIN_S) == payload + b"bye\n"
 
+    async def has_udp_tunnel() -> bool:
+        return await a.tunnels.list_reachable("shop") == {"b": {"tcp", "udp"}}
+
+    await eventually(has_udp_tunnel, WITHIN_S)  # as a deployment does: unlike connections, datagrams are not retried
     assert await exchange_datagram(a, b, payload[:1400]) == payload[:1400]
 
 
@@ -275,7 +279,7 @@ async def test_a_dead_gateway_is_ejected_and_no_new_request_fails(sites: Sites, 
         return (await a.admin.endpoint_loads())["api-b"].ejected
 
     async def is_unreachable() -> bool:
-        return await a.tunnels.list_reachable("shop") == set()
+        return await a.tunnels.list_reachable("shop") == {}
 
     await eventually(is_ejected, WITHIN_S)
     await eventually(is_unreachable, WITHIN_S)
@@ -283,7 +287,7 @@ async def test_a_dead_gateway_is_ejected_and_no_new_request_fails(sites: Sites, 
     b.host.accept_all_packets()
     await b.start_envoy()
     await eventually(lambda: is_served_by(a, "a", "b"), WITHIN_S)
-    assert await a.tunnels.list_reachable("shop") == {"b"}
+    assert await a.tunnels.list_reachable("shop") == {"b": {"tcp"}}
 
 
 @pytest.mark.slow

@@ -221,7 +221,7 @@ async def test_participant_of_one_app_cannot_reach_another_through_its_pod(bridg
     endpoints = [endpoint.model_copy(update={"app": "blog"}) for endpoint in shop.endpoints]
     port = ServedPort(component="web", port=WEB.port)
     await site.apply(App("blog", [port], endpoints, shop.tunnels.model_copy(update={"id": "origin/blog"})))
-    assert await site.tunnels.list_reachable("blog") == set()
+    assert await site.tunnels.list_reachable("blog") == {}
     assert "ok" not in await bridge.get("127.0.0.1", WEB.port)
 
 

@@ -117,14 +117,14 @@ class EnvoyGateway(StoredGateway):
     async def endpoint_loads(self, app: str = "", component: str = "") -> list[EndpointLoad]:
         """Return the endpoint loads from Envoy's admin API, sorted by instance.
 
-        An endpoint on another provider is unhealthy while the tunnel to that provider does not work.
+        An endpoint on another provider is unhealthy while a tunnel that it needs does not work.
         """
         loads = await self._admin.endpoint_loads(app, component)
         configs = {name: config for name, config in self._delivered.items() if app in ("", name)}
         for name, config in configs.items():
             if self._tunnels and (imported := [e for e in config.imported if e.instance in loads]):
                 reachable = await self._tunnels.list_reachable(name)
-                for instance in (e.instance for e in imported if e.provider_id not in reachable):
+                for instance in (e.instance for e in imported if not config.can_reach(e, reachable)):
                     loads[instance] = loads[instance].model_copy(update={"healthy": False})
         return [load for _, load in sorted(loads.items())]
 

@@ -159,7 +159,7 @@ class PodTunnels:
             admin.endpoint_loads(app, component), list_reachable_providers(admin, app, traffic.tunnels)
         )
         return [
-            load.model_copy(update={"healthy": load.healthy and endpoint.provider_id in reachable})
+            load.model_copy(update={"healthy": load.healthy and traffic.can_reach(endpoint, reachable)})
             for endpoint in imported
             if (load := loads.get(endpoint.instance))
         ]

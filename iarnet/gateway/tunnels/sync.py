@@ -6,6 +6,7 @@ import time
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
+from itertools import product
 from pathlib import Path
 
 import structlog
@@ -138,8 +139,8 @@ class TunnelSync:
         """Return the tunnels without the participants whose node was revoked, for `build_xds_resources`."""
         return exclude_revoked(tunnels, self._provider_id, self._host.is_revoked)
 
-    async def list_reachable(self, app: str) -> set[str]:
-        """Return the providers to which an app's tunnels work. Raises `GatewayUnavailable`."""
+    async def list_reachable(self, app: str) -> dict[str, set[str]]:
+        """Return the transports whose tunnels work for an app, by provider ID. Raises `GatewayUnavailable`."""
         return await list_reachable_providers(self._admin, app, self._apps.get(app))
 
     def bind_error(self) -> str:
@@ -272,15 +273,18 @@ def exclude_revoked(tunnels: AppTunnels | None, own_id: str, is_revoked: Callabl
     return tunnels.model_copy(update={"participants": tuple(kept)})
 
 
-async def list_reachable_providers(admin: EnvoyAdminClient, app: str, tunnels: AppTunnels | None) -> set[str]:
-    """Return the providers whose gateways pass one Envoy's health check of an app's tunnels.
+async def list_reachable_providers(
+    admin: EnvoyAdminClient, app: str, tunnels: AppTunnels | None
+) -> dict[str, set[str]]:
+    """Return the transports (`tcp`, `udp`) whose tunnels pass one Envoy's health check, by provider ID.
 
-    Only gateways with an endpoint of the app are checked. Raises `GatewayUnavailable`.
+    Only gateways with an endpoint of the app are checked, and those without a working tunnel are omitted. Raises
+    `GatewayUnavailable`.
     """
     pattern = rf"^cluster\.{re.escape(app)}/@gateway/.*\.health_check\.healthy$"
     passing = [line for line in (await admin.stats(pattern)).splitlines() if not line.endswith(": 0")]
-    return {
-        each.provider_id
-        for each in (tunnels.participants if tunnels else ())
-        if any(gateway_cluster_name(app, each.gateway.key_hash) in line for line in passing)
-    }
+    reachable: dict[str, set[str]] = {}
+    for each, transport in product(tunnels.participants if tunnels else (), ("tcp", "udp")):
+        if any(gateway_cluster_name(app, each.gateway.key_hash, transport) in line for line in passing):
+            reachable.setdefault(each.provider_id, set()).add(transport)
+    return reachable

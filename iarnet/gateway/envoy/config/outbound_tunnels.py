@@ -89,8 +89,8 @@ class Tunnel:
         return server_name(self.app_id, client=self.own_key_hash, server=self.remote.key_hash)
 
 
-def gateway_cluster_name(app: str, key_hash: str, transport: str = "") -> str:
-    """Return the name of an app's cluster of a remote gateway, or without a transport the prefix of all."""
+def gateway_cluster_name(app: str, key_hash: str, transport: str) -> str:
+    """Return the name of an app's cluster of a remote gateway."""
     return f"{app}/@gateway/{key_hash[:16]}/{transport}"
 
 
