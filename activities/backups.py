@@ -26,7 +26,6 @@ from iarnet.models.backup import (
 )
 from iarnet.models.backup_schedule import ScheduleTick
 from iarnet.models.backup_target import OpenTargetRequest
-from iarnet.models.bound_input import INPUT_LIFETIME
 from iarnet.monitoring.expected_events import ExpectEvents
 from iarnet.providers.base import Providers
 from iarnet.runtime import fault_injection
@@ -81,9 +80,6 @@ class BackupActivities:
     @activity.defn
     async def claim_scheduled_backup(self, tick: ScheduleTick) -> BackupRequest | None:
         """Return the request for the backup that is due, or None."""
-        # The start time of an imported history is arbitrary, and claiming a future one would suspend the schedule.
-        if tick.started_at > self._clock() + INPUT_LIFETIME:
-            return None
         holder = activity.info().workflow_run_id or ""
         schedule = await self._store.backup_policies.claim_due_backup(tick.app, tick.started_at, holder)
         if schedule is None:

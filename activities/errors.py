@@ -15,7 +15,6 @@ from iarnet.errors import (
     IarnetError,
     ProviderUnavailable,
     StoreUnavailable,
-    Unauthorized,
     error_from_details,
 )
 from iarnet.models.deployment import DeploymentFailure
@@ -38,17 +37,6 @@ def to_application_error(error: IarnetError, count: int = 1) -> ApplicationError
     """
     message = _append_hint(error.message, error.hint)
     return ApplicationError(message, error.details(), type=error.code, non_retryable=_is_final(error, count))
-
-
-def create_unauthenticated_error() -> ApplicationError:
-    """Create the error that rejects a forged, copied or expired input. It does not tell the sender which it was."""
-    return to_application_error(
-        Unauthorized(
-            "The input is not encrypted with this installation's key, has expired, or was already used.",
-            where="input",
-            hint="Run `iarnet temporal setup`, then send it again with --input.",
-        )
-    )
 
 
 def redact_error(error: IarnetError, secrets: SecretStore) -> IarnetError:

@@ -21,7 +21,7 @@ from iarnet.store.base import PeerRepository
 _HEARTBEAT_INTERVAL_S = 1.0
 # Changes that arrive during this pause share a signal, which bounds the history's growth while a network churns.
 _BATCH_INTERVAL_S = 0.1
-# Room for the batch's other fields, and for binding and encrypting the payload.
+# Room for the batch's other fields.
 _ENVELOPE_BYTES = 2000
 
 

@@ -21,7 +21,6 @@ from api.middleware.body_limit import BodyLimitMiddleware
 from api.middleware.idempotency import IdempotencyMiddleware
 from api.middleware.request_log import RequestLogMiddleware
 from api.middleware.stream_revocation import StreamRevocationMiddleware
-from api.middleware.temporal_ui import TemporalUiMiddleware
 from api.openapi import swagger_ui
 from api.openapi.schema import tighten_openapi_schema
 from api.permissions import deny_if_undeclared, list_public_paths
@@ -262,7 +261,6 @@ def create_app(context: ApiContext, authenticate: Authenticator | None = None) -
         redirect_slashes=False,
         middleware=[
             Middleware(AuditMiddleware),
-            Middleware(TemporalUiMiddleware, token=context.token, origin=context.temporal_ui),
             Middleware(RequestLogMiddleware),
             Middleware(ConsoleMiddleware, allowed_hosts=context.allowed_hosts),
             Middleware(
@@ -273,9 +271,7 @@ def create_app(context: ApiContext, authenticate: Authenticator | None = None) -
                 allowed_hosts=context.allowed_hosts,
             ),
             Middleware(StreamRevocationMiddleware),
-            Middleware(
-                BodyLimitMiddleware, path_limits=codec.BODY_LIMITS | task_files.BODY_LIMITS | push.BODY_LIMITS
-            ),
+            Middleware(BodyLimitMiddleware, path_limits=task_files.BODY_LIMITS | push.BODY_LIMITS),
             Middleware(IdempotencyMiddleware, routes=routes),
         ],
     )

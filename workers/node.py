@@ -28,7 +28,6 @@ from activities.certificates import CertificateActivities, ensure_certificate_wa
 from activities.deployments import DeploymentRecordActivities
 from activities.gossip import GossipActivities
 from activities.groups import GroupActivities
-from activities.input_claims import InputClaimActivities
 from activities.instance_recovery import RecoveryActivities
 from activities.instances import InstanceActivities
 from activities.leases import LeaseActivities
@@ -219,9 +218,7 @@ async def run_node(
             adapters.peer_calls.set_client(None)
         interceptors = await _start_tracing(stack, settings)
         worker_identity = new_worker_identity(settings.node_name)
-        connected = await stack.enter_async_context(
-            client.connect_temporal(settings, worker_identity, utc_now, interceptors)
-        )
+        connected = await stack.enter_async_context(client.connect_temporal(settings, worker_identity, interceptors))
         adapters.sharing.client = connected.client
         supervisor = _create_provider_supervisor(settings, adapters, connected.client, role, environment)
         tasks = _create_tasks(settings, adapters, connected.client)
@@ -777,7 +774,6 @@ def _create_activities(
     resource_activities = ResourceActivities(store, secrets, adapters.resource_catalog, utc_now)
     return ActivityGroups(
         shared=[
-            InputClaimActivities(store.input_claims).claim_input,
             record_activities.begin_change,
             record_activities.get_analyzed_commit,
             record_activities.finish_change,

@@ -3,11 +3,10 @@
 Invalid or oversized payloads fail immediately instead of retrying forever.
 """
 
-import copy
 import dataclasses
 from collections.abc import Sequence
 from functools import cache
-from typing import Any, Self
+from typing import Any
 
 from pydantic import BaseModel, TypeAdapter, ValidationError
 from temporalio.api.common.v1 import Payload
@@ -16,12 +15,11 @@ from temporalio.contrib.pydantic import (
     PydanticPayloadConverter,
     pydantic_data_converter,
 )
-from temporalio.converter import ActivitySerializationContext, CompositePayloadConverter, SerializationContext
+from temporalio.converter import CompositePayloadConverter
 
-from activities.errors import create_unauthenticated_error, to_application_error
+from activities.errors import to_application_error
 from iarnet.errors import InvalidInput, PayloadTooLarge
 from iarnet.models.base import WorkflowRequest
-from iarnet.models.bound_input import ID_KEY, ISSUED_AT_KEY, PURPOSE_KEY, REJECTED_ENCODING, BoundInput, strip_binding
 
 # Temporal rejects payloads above 2 MiB, and retries a task that sends one indefinitely.
 _MAX_PAYLOAD_BYTES = 2_000_000
@@ -53,43 +51,21 @@ _CONVERTERS = tuple({**PydanticPayloadConverter().converters, b"json/plain": _Js
 
 
 class StrictPayloadConverter(CompositePayloadConverter):
-    """Payload converter that turns invalid, oversized and rejected payloads into non-retryable errors.
-
-    The purpose of a `BoundInput` travels in its payload's metadata.
-    """
+    """Payload converter that turns invalid and oversized payloads into non-retryable errors."""
 
     def __init__(self) -> None:
         super().__init__(*_CONVERTERS)
-        self._in_activity_worker = False
-
-    def with_context(self, context: SerializationContext) -> Self:
-        """Return the converter for a context. Only the worker that runs an activity knows the activity's ID."""
-        if not (isinstance(context, ActivitySerializationContext) and context.activity_id):
-            return self
-        converter = copy.copy(self)
-        converter._in_activity_worker = True
-        return converter
 
     def to_payloads(self, values: Sequence[Any]) -> list[Payload]:
         """Serialize values, failing with `PayloadTooLarge` above 2,000,000 bytes in total."""
-        plain = [strip_binding(value) for value in values]
-        payloads = super().to_payloads(plain)
+        payloads = super().to_payloads(values)
         size = sum(len(payload.data) for payload in payloads)
         if size > _MAX_PAYLOAD_BYTES:
-            raise to_application_error(_too_large_error(size, plain))
-        for value, payload in zip(values, payloads, strict=True):
-            if isinstance(value, BoundInput):
-                payload.metadata[PURPOSE_KEY] = value.purpose.encode()
+            raise to_application_error(_too_large_error(size, values))
         return payloads
 
     def from_payloads(self, payloads: Sequence[Payload], type_hints: list[type] | None = None) -> list[Any]:
-        """Deserialize payloads, failing with `Unauthorized` if the codec rejected one, or with `InvalidInput`."""
-        if any(payload.metadata.get("encoding") == REJECTED_ENCODING for payload in payloads):
-            # The SDK would retry an activity whose arguments raise, and fail one whose heartbeat details do. Without
-            # arguments it is rejected for good, and without heartbeat details it starts over.
-            if self._in_activity_worker:
-                return []
-            raise create_unauthenticated_error()
+        """Deserialize payloads, failing with `InvalidInput`."""
         try:
             values = super().from_payloads(payloads, type_hints)
         except ValidationError as error:
@@ -98,15 +74,7 @@ class StrictPayloadConverter(CompositePayloadConverter):
             raise to_application_error(InvalidInput(f"Cannot decode the input: {error}.", hint=_HINT)) from None
         for value, hint in zip(values, type_hints or (), strict=False):
             _require_model(value, hint)
-        return [_attach_purpose(value, payload) for value, payload in zip(values, payloads, strict=True)]
-
-
-def _attach_purpose(value: Any, payload: Payload) -> Any:
-    metadata = payload.metadata
-    if PURPOSE_KEY not in metadata:
-        return value
-    issued_at = float(metadata.get(ISSUED_AT_KEY, b"0"))
-    return BoundInput(value, metadata[PURPOSE_KEY].decode(), metadata.get(ID_KEY, b"").decode(), issued_at)
+        return values
 
 
 def _require_model(value: Any, hint: type) -> None:

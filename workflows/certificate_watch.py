@@ -67,7 +67,7 @@ class CertificateWatch:
                 workflow.continue_as_new(self._state)
 
     @workflow.signal
-    def changed(self, _: object = None) -> None:
+    def changed(self) -> None:
         """Signal that the domain was changed or removed, or that a user requested an immediate retry."""
         self._changed = True
 

@@ -109,7 +109,7 @@ class HealthWatch:
             self._retries_migration = True
 
     @workflow.signal
-    def end(self, _: object = None) -> None:
+    def end(self) -> None:
         """Signal that the application was stopped or deleted."""
         self._ended, self._resumed = True, False
 

@@ -63,7 +63,7 @@ class ProviderWatch:
         self._state = self._state.model_copy(update={"home": home})
 
     @workflow.signal
-    def end(self, _: object = None) -> None:
+    def end(self) -> None:
         """Signal that the provider is no longer registered."""
         self._ended = True
 

@@ -57,7 +57,7 @@ class Rollout:
                 workflow.continue_as_new(request)
 
     @workflow.signal
-    def changed(self, _: object = None) -> None:
+    def changed(self) -> None:
         """Signal that a user or a change has updated the rollout in the store."""
         self._changed = True
 

@@ -11,7 +11,6 @@ import tomllib
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
-from urllib.parse import urlsplit
 
 from iarnet.errors import AlreadyExists, InvalidConfig
 
@@ -28,7 +27,7 @@ def find_config_file(environ: Mapping[str, str]) -> Path:
     return directory / "temporalio" / "temporal.toml"
 
 
-def write_profile(file: Path, name: str, *, address: str, namespace: str, codec: Mapping[str, str]) -> None:
+def write_profile(file: Path, name: str, *, address: str, namespace: str) -> None:
     """Create or update a profile, and make the file private. Other settings are kept; comments are not.
 
     Raises:
@@ -38,14 +37,13 @@ def write_profile(file: Path, name: str, *, address: str, namespace: str, codec:
     try:
         config = tomllib.loads(file.read_text()) if file.exists() else {}
         profile = config.setdefault("profile", {}).setdefault(name, {})
-        previous = profile.get("codec", {}).get("endpoint", "")
-        if profile and urlsplit(previous).path != urlsplit(codec["endpoint"]).path:
+        if profile and profile.get("namespace") != namespace:
             raise AlreadyExists(
                 f"The Temporal CLI already has a profile {name!r} that is not for IARNet.",
                 where=str(file),
                 hint="Choose another name, as in `iarnet temporal setup --profile iarnet`.",
             )
-        profile.update(address=address, namespace=namespace, codec=dict(codec))
+        profile.update(address=address, namespace=namespace)
         _write_private_file(file.resolve(), _format_table(config, ()).lstrip())
     except (OSError, ValueError, TypeError, AttributeError) as error:
         raise InvalidConfig(

@@ -14,7 +14,6 @@ from iarnet.models.analysis import Analysis
 from iarnet.models.app import App, AppEvent, AppOverrides, AppStatus, Revision
 from iarnet.models.app_details import AppDetails
 from iarnet.models.app_traffic import AppMesh, AppTraffic, BorrowedTraffic
-from iarnet.models.audit import AuditEntry
 from iarnet.models.change_notice import ChangeBatch
 from iarnet.models.control import AppState, ControlEntry
 from iarnet.models.deployment import Deployment, DeploymentFailure, DeploymentProgress, DeploymentStatus
@@ -786,18 +785,6 @@ class SecretRepository(Protocol):
         ...
 
 
-class InputClaimRepository(Protocol):
-    """Storage of the workflow inputs that have been used, and of the run that used each."""
-
-    async def claim(self, input_id: str, holder: str, entry: AuditEntry | None = None) -> str | None:
-        """Return the input's holder. The first call stores `holder`, and queues `entry` for the audit log."""
-        ...
-
-    async def get_holder(self, input_id: str) -> str | None:
-        """Return the input's holder, or None if it is unclaimed."""
-        ...
-
-
 class InstallationRepository(Protocol):
     """Storage of the installation's identity."""
 
@@ -1188,10 +1175,6 @@ class Store(Protocol):
     @property
     def access_changes(self) -> AccessChanges:
         """The writes of this process that may change somebody's access."""
-
-    @property
-    def input_claims(self) -> InputClaimRepository:
-        """The workflow inputs that have been used."""
 
     @property
     def installation(self) -> InstallationRepository:

@@ -27,7 +27,6 @@ from iarnet.store.firewall import SqlFirewallRepository
 from iarnet.store.groups import SqlGroupRepository
 from iarnet.store.history import SqlHistoryRepository
 from iarnet.store.idempotency_keys import SqlIdempotencyRepository
-from iarnet.store.input_claims import SqlInputClaimRepository
 from iarnet.store.installation import SqlInstallationRepository
 from iarnet.store.instances import SqlInstanceRepository
 from iarnet.store.jobs import SqlJobRepository
@@ -114,7 +113,6 @@ class SqlStore:
         self.services = SqlServiceRepository(database)
         self.domains = SqlDomainRepository(database)
         self.idempotency_keys = SqlIdempotencyRepository(database, clock)
-        self.input_claims = SqlInputClaimRepository(database)
         self.installation = SqlInstallationRepository(database)
         self.secrets = SqlSecretRepository(database, clock)
 

@@ -691,14 +691,6 @@ installation = Table(
     Column("restored_at", UtcDateTime),
 )
 
-# Never pruned: a run may reach a worker any time after it started, and its input must then still be known as used.
-input_claims = Table(
-    "input_claims",
-    metadata,
-    Column("input_id", Text, primary_key=True),
-    Column("holder", Text, nullable=False),
-)
-
 secrets = Table(
     "secrets",
     metadata,

@@ -206,18 +206,12 @@ class NodeProcess:
     def namespace(self) -> str:
         return self.extra.get("IARNET_TEMPORAL__NAMESPACE", "iarnet")
 
-    def temporal(self, *words: str, timeout_s: float = 60.0, use_codec: bool = True) -> CommandResult:
-        """Run the Temporal CLI against this node's server, through its codec server while its API is up."""
-        codec = {}
-        if use_codec and self.process and not self.is_dead and (self.data / "address").exists():
-            codec = {
-                "TEMPORAL_CODEC_ENDPOINT": f"{self.url}/api/v1/codec",
-                "TEMPORAL_CODEC_AUTH": f"Bearer {self.token}",
-            }
+    def temporal(self, *words: str, timeout_s: float = 60.0) -> CommandResult:
+        """Run the Temporal CLI against this node's server."""
         done = subprocess.run(
             [PROGRAMS / "temporal", *words, "--address", self.temporal_address, "--namespace", self.namespace],
             # The developer's own profile must not apply.
-            env=os.environ | {"TEMPORAL_CONFIG_FILE": os.devnull} | codec,
+            env=os.environ | {"TEMPORAL_CONFIG_FILE": os.devnull},
             stdin=subprocess.DEVNULL,
             capture_output=True,
             text=True,

@@ -57,9 +57,9 @@ class HostedNode(NodeProcess):
         with self.host.enter():
             return super().wait_for_run(answer, within_s)
 
-    def temporal(self, *words: str, timeout_s: float = 60.0, use_codec: bool = True) -> CommandResult:
+    def temporal(self, *words: str, timeout_s: float = 60.0) -> CommandResult:
         with self.host.enter():
-            return super().temporal(*words, timeout_s=timeout_s, use_codec=use_codec)
+            return super().temporal(*words, timeout_s=timeout_s)
 
     def get(self, url: str, timeout_s: float = 10.0) -> httpx.Response:
         """Request a URL from this node's host."""

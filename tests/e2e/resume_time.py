@@ -20,8 +20,7 @@ def measure_resume_s(node: NodeProcess, app: str, since: datetime) -> float:
 
 
 def _query_workflow(node: NodeProcess, verb: str, app: str) -> str:
-    # The codec server is part of the node, which may still be starting.
-    return node.temporal("workflow", verb, "--workflow-id", f"change.{app}", "--output", "json", use_codec=False).out
+    return node.temporal("workflow", verb, "--workflow-id", f"change.{app}", "--output", "json").out
 
 
 def _time(text: str) -> datetime:

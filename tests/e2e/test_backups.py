@@ -76,7 +76,7 @@ def start_and_crash(node: NodeProcess, path: str, body: dict[str, Any], point: s
 def run_schedule(node: NodeProcess, app: str) -> int:
     """Start a scheduled run without the node's key, as Temporal does when one is due. Return the exit code."""
     command = ("--type", "ScheduledBackup", "--task-queue", "iarnet", "-w", f"backup-schedule.{app}.forged")
-    return node.temporal("workflow", "execute", *command, use_codec=False, timeout_s=200).code
+    return node.temporal("workflow", "execute", *command, timeout_s=200).code
 
 
 def list_leftovers(node: NodeProcess, app: str) -> list[str]:
@@ -167,7 +167,7 @@ def test_terminated_restore_keeps_the_application_stopped(running: NodeProcess, 
         return running.api("GET", f"/api/v1/restores?backup={backup}").json()["restores"][0]["failure"]
 
     def has_tried_healing() -> bool:
-        history = running.temporal("workflow", "show", "-w", "watch.index", "-o", "json", use_codec=False).out
+        history = running.temporal("workflow", "show", "-w", "watch.index", "-o", "json").out
         return '"restart_instance"' in history and history.count('"start_change"') > 1
 
     def read_status() -> str:
@@ -180,7 +180,7 @@ def test_terminated_restore_keeps_the_application_stopped(running: NodeProcess, 
 
     # One of the two volumes has been replaced at this point.
     started = start_and_crash(running, f"backups/{backup}/restore", {"replace": True}, "backup.replaced")
-    assert running.temporal("workflow", "terminate", "-w", "change.index", use_codec=False).code == 0
+    assert running.temporal("workflow", "terminate", "-w", "change.index").code == 0
     running.up(200)
     previous = started["id"]
     assert f"iarnet backups restore {previous}" in until(find_failure, "the restore has failed", 120)["hint"]

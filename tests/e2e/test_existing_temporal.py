@@ -25,7 +25,6 @@ from tests.e2e.harness import PROGRAMS, NodeProcess, run_node, until
 from tests.e2e.threaded_relay import run_relay
 from tests.integration.remote_engine import CertificateAuthority, mutual_tls
 from tests.ports import find_free_port
-from workers.node import utc_now
 from workers.temporal.client import connect_temporal
 
 pytestmark = [pytest.mark.slow, pytest.mark.e2e, pytest.mark.docker]
@@ -177,7 +176,7 @@ async def get_connection_error(directory: Path, temporal: dict[str, str]) -> Iar
     environ = {**variables(temporal), "IARNET_DATA_DIR": str(directory)}
     settings = load_settings(None, environ, {}, cwd=directory).settings
     with pytest.raises(IarnetError) as refused:
-        async with connect_temporal(settings, "test@1", utc_now):
+        async with connect_temporal(settings, "test@1"):
             pass
     return refused.value
 

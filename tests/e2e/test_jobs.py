@@ -210,7 +210,7 @@ def test_job_runs_once_per_tick_across_a_restart(node: NodeProcess) -> None:
     until(lambda: datetime.now(UTC) > missed, "a tick has passed while the node is down", 90)
     node.up()
     forged = ("--type", "ScheduledJob", "--task-queue", "iarnet", "-w", "job-schedule.reports.report.forged")
-    assert node.temporal("workflow", "execute", *forged, use_codec=False).code == 0
+    assert node.temporal("workflow", "execute", *forged).code == 0
     malformed = node.temporal("workflow", "execute", *forged[:-1], "job-schedule.reports")
     assert malformed.code != 0
     until(lambda: missed in list_ticks(), "the missed tick has run", 120)

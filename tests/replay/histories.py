@@ -13,7 +13,6 @@ from temporalio.api.enums.v1 import EventType
 from temporalio.api.failure.v1 import Failure
 from temporalio.api.history.v1 import HistoryEvent
 from temporalio.client import WorkflowHistory
-from temporalio.converter import DataConverter
 
 from workers.temporal.auto_upgrade import WATCH_WORKFLOW_TYPES
 
@@ -25,15 +24,6 @@ HOST_PATHS = re.compile(r"/(tmp|home|root|work|run|Users|var/folders|private)/")
 def load_history(path: Path) -> WorkflowHistory:
     text = gzip.decompress(path.read_bytes()).decode()
     return WorkflowHistory.from_json(json.loads(text)["id"], json.loads(text)["history"])
-
-
-async def decrypt_history(history: WorkflowHistory, converter: DataConverter) -> WorkflowHistory:
-    """Decrypt the payloads in place, so that a recording is readable and replays without a key."""
-    assert converter.payload_codec
-    for payload in (payload for event in history.events for payload in _payloads(event)):
-        if payload.metadata.get("encoding") == b"binary/encrypted":
-            payload.CopyFrom((await converter.payload_codec.decode([payload]))[0])
-    return history
 
 
 def save_history(name: str, history: WorkflowHistory, replacements: Mapping[str, str]) -> None:
@@ -79,9 +69,6 @@ def history_text(history: WorkflowHistory) -> str:
 def _scrub(message: Message, replacements: Mapping[str, str]) -> None:
     if isinstance(message, Failure):
         message.stack_trace = ""
-        if message.HasField("encoded_attributes"):
-            attributes = json.loads(message.encoded_attributes.data) | {"stack_trace": ""}
-            message.encoded_attributes.data = json.dumps(attributes).encode()
     for field, value in message.ListFields():
         if isinstance(value, str | bytes):
             setattr(message, field.name, _replace_all(value, replacements))

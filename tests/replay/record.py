@@ -37,7 +37,7 @@ from tests.e2e.tasks import describe_script
 from tests.e2e.temporal_client import connect_client
 from tests.peers import build_peer
 from tests.ports import find_free_address
-from tests.replay.histories import decrypt_history, save_history
+from tests.replay.histories import save_history
 from workers.recovery.missing_workflows import is_workflow_running
 
 GOOD = "httpd -f -p 8080 -h /etc"
@@ -99,8 +99,7 @@ class Recorder:
 
     async def save_run(self, name: str, workflow_id: str, run_id: str | None = None) -> None:
         handle = self.client.get_workflow_handle(workflow_id, run_id=run_id)
-        history = await decrypt_history(await handle.fetch_history(), self.client.data_converter)
-        save_history(name, history, self.replacements)
+        save_history(name, await handle.fetch_history(), self.replacements)
 
     def commit(self, command: str) -> None:
         self.source.write("iarnet.yaml", APP.format(command=command)).commit()

@@ -12,7 +12,6 @@ from typing import Any
 
 from temporalio.client import Client
 
-from activities.input_claims import InputClaimActivities
 from activities.leases import LeaseActivities
 from iarnet.config.devices import DeviceSettings
 from iarnet.config.settings import Settings
@@ -32,8 +31,6 @@ from iarnet.store.sql import SqlStore
 from tests.contract.docker_engine import IMAGE, engine_url, sweeping_client
 from tests.stores import new_store
 from workers import pools
-from workers.payload_codec import create_data_converter
-from workers.temporal.input_authentication import InputAuthenticationInterceptor
 from workers.wiring.sharing import NodeSharing
 
 clock = partial(datetime.now, UTC)
@@ -71,9 +68,8 @@ class OwnerNode:
     async def run(self) -> AsyncIterator[None]:
         """Run the workers as a new process would: only the store, the engine and Temporal keep their state."""
         self.sharing = self._create_sharing()
-        shared = [InputClaimActivities(self.store.input_claims).claim_input]
         local = [LeaseActivities(self.leases).check_lease]
-        groups = pools.ActivityGroups(shared=shared, node_local=local, watches=shared, builds=shared)
+        groups = pools.ActivityGroups(shared=[], node_local=local, watches=local, builds=local)
         async with pools.run_workers(pools.create_workers(self.client, self.name, groups, self.secrets)):
             await self.leases.recover()
             yield
@@ -90,10 +86,6 @@ async def open_owner(
 ) -> AsyncIterator[OwnerNode]:
     """Yield a node with the devices in `machine` and the given `sharing` settings, and remove what it leaves."""
     name, url = f"t{secrets.token_hex(4)}", engine_url()
-    keyed: Any = {
-        "data_converter": create_data_converter(_KEY, client.namespace, clock),
-        "interceptors": [InputAuthenticationInterceptor()],
-    }
     async with AsyncExitStack() as stack:
         stack.enter_context(sweeping_client(url, name))
         store = await new_store(directory / "iarnet.db", clock)
@@ -113,7 +105,7 @@ async def open_owner(
             ProviderState(info=provider.info, status="active", capacity=capacity, health=health, seen_at=clock())
         )
         settings = Settings(data_dir=directory, node_name=name, sharing=SharingSettings(images=(IMAGE,), **sharing))
-        node = OwnerNode(name, Client(**client.config() | keyed), store, secret_store, providers, settings)
+        node = OwnerNode(name, client, store, secret_store, providers, settings)
         stack.push_async_callback(_clean_up, node)
         yield node
 

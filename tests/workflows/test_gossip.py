@@ -15,7 +15,6 @@ from temporalio.exceptions import ApplicationError
 from temporalio.testing import ActivityEnvironment
 
 from activities.gossip import GossipActivities
-from activities.input_claims import InputClaimActivities
 from activities.options import SHARED_TASK_QUEUE
 from iarnet.models.network import NodeLoad
 from iarnet.models.peer_feed import FollowPeersInput, GossipState, PeerChangeBatch, PeerTableSize
@@ -25,25 +24,19 @@ from iarnet.store.sql import SqlStore
 from tests.peers import LAST_SEEN, build_peer
 from tests.stores import new_store
 from workers import pools
-from workers.payload_codec import create_data_converter
 from workers.process.grpc_server import run_in_background
 from workers.recovery.missing_workflows import ensure_gossip, run_gossip_restart_loop
-from workers.temporal.input_authentication import InputAuthenticationInterceptor
 
 clock = partial(datetime.now, UTC)
 
 
 class Node:
-    """A node's store and workers, which encrypt and bind payloads as in production."""
+    """A node's store and workers."""
 
     def __init__(self, client: Client, store: SqlStore) -> None:
         self.name = f"n{secrets.token_hex(4)}"
         self.store = store
-        keyed = {
-            "data_converter": create_data_converter(b"k" * 32, client.namespace, clock),
-            "interceptors": [InputAuthenticationInterceptor()],
-        }
-        self.client = Client(**client.config() | keyed)
+        self.client = client
         self.gossip = self.client.get_workflow_handle(f"gossip.{self.name}")
         self.record = partial(store.peers.record, self.name)
 
@@ -51,7 +44,7 @@ class Node:
     async def run(self, cursor: int = 0) -> AsyncIterator[None]:
         """Run the workers and the workflow, until its activity is attached to the feed."""
         activities = GossipActivities(self.store.peers, self.client)
-        shared = [InputClaimActivities(self.store.input_claims).claim_input, activities.sync_discovered_providers]
+        shared = [activities.sync_discovered_providers]
         groups = pools.ActivityGroups(shared=shared, node_local=[], watches=[activities.follow_peers], builds=shared)
         secret_store = EncryptedSecretStore(MemoryCiphertextStore(), b"k" * 32)
         async with pools.run_workers(pools.create_workers(self.client, self.name, groups, secret_store)):

@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass
-from datetime import datetime, timedelta
+from datetime import timedelta
 from functools import partial
 from pathlib import Path
 from urllib.parse import quote
@@ -17,17 +17,14 @@ from temporalio.api.workflowservice.v1 import (
     UpdateNamespaceRequest,
 )
 from temporalio.client import Client, Interceptor, TLSConfig
-from temporalio.converter import DataConverter
 from temporalio.service import GrpcCompression, RPCError, RPCStatusCode
 
 from iarnet.config.sections import TemporalSettings, TemporalTlsSettings
 from iarnet.config.settings import Settings
 from iarnet.errors import InvalidConfig, PrerequisiteMissing
-from iarnet.secrets.encrypted_store import load_or_create_encryption_key
-from workers.payload_codec import create_data_converter
+from workers.payload_converter import DATA_CONVERTER
 from workers.temporal import embedded_server, search_attributes
 from workers.temporal.connection_errors import to_connection_error
-from workers.temporal.input_authentication import InputAuthenticationInterceptor
 
 _RETENTION = timedelta(days=30)
 _CONNECT_TIMEOUT_S = 10.0
@@ -51,21 +48,16 @@ class TemporalConnection:
 
 @asynccontextmanager
 async def connect_temporal(
-    settings: Settings, identity: str, clock: Callable[[], datetime], interceptors: Sequence[Interceptor] = ()
+    settings: Settings, identity: str, interceptors: Sequence[Interceptor] = ()
 ) -> AsyncIterator[TemporalConnection]:
     """Connect to Temporal, and register the namespace and search attributes.
 
-    Without `temporal.address`, an embedded server runs for the duration of the block. The client, and every worker
-    that uses it, encrypts its payloads and authenticates its inputs.
+    Without `temporal.address`, an embedded server runs for the duration of the block.
 
     Raises:
         PrerequisiteMissing: The server is unreachable, or lacks something that this node may not create.
     """
-    key = load_or_create_encryption_key(settings.secrets.key_file)
-    converter = create_data_converter(key, settings.temporal.namespace, clock)
-    connect = partial(
-        _connect, settings.temporal, identity, converter, [InputAuthenticationInterceptor(), *interceptors]
-    )
+    connect = partial(_connect, settings.temporal, identity, interceptors)
     if settings.temporal.address:
         yield await connect(settings.temporal.address, "")
         return
@@ -100,7 +92,6 @@ async def _connect_with_retries(connect: Callable[[], Awaitable[TemporalConnecti
 async def _connect(
     temporal: TemporalSettings,
     identity: str,
-    converter: DataConverter,
     interceptors: Sequence[Interceptor],
     address: str,
     ui: str,
@@ -111,7 +102,7 @@ async def _connect(
                 address,
                 namespace=temporal.namespace,
                 identity=identity,
-                data_converter=converter,
+                data_converter=DATA_CONVERTER,
                 interceptors=interceptors,
                 tls=_tls_config(temporal.tls) if temporal.tls.enabled else False,
                 # For a nearby server, decompression takes longer than the transfer it saves.

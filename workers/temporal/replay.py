@@ -3,7 +3,6 @@
 from collections.abc import Sequence
 
 from temporalio.client import Client
-from temporalio.converter import DataConverter
 from temporalio.service import RPCError, RPCStatusCode
 from temporalio.worker import Replayer
 
@@ -11,18 +10,17 @@ from iarnet.errors import NotFound
 from iarnet.models.workflow_io import ReplayReport
 from workers.payload_converter import DATA_CONVERTER
 from workers.sandbox import create_workflow_runner
-from workers.temporal.input_authentication import InputAuthenticationInterceptor
 from workflows.registry import WORKFLOWS
 from workflows.runtime.interceptor import WorkflowFailureInterceptor
 
 
-def create_replayer(workflows: Sequence[type] = WORKFLOWS, converter: DataConverter = DATA_CONVERTER) -> Replayer:
-    """Create a replayer with the workers' sandbox and interceptors. By default it reads decrypted histories."""
+def create_replayer(workflows: Sequence[type] = WORKFLOWS) -> Replayer:
+    """Create a replayer with the workers' sandbox and interceptors."""
     return Replayer(
         workflows=list(workflows),
         workflow_runner=create_workflow_runner(),
-        data_converter=converter,
-        interceptors=[InputAuthenticationInterceptor(), WorkflowFailureInterceptor()],
+        data_converter=DATA_CONVERTER,
+        interceptors=[WorkflowFailureInterceptor()],
     )
 
 
@@ -45,7 +43,7 @@ async def replay_workflow(
                 hint="Histories are kept for 30 days. Run `temporal workflow list` to see the available ones.",
             ) from error
         raise
-    replayer = create_replayer(workflows, client.data_converter)
+    replayer = create_replayer(workflows)
     result = await replayer.replay_workflow(history, raise_on_replay_failure=False)
     difference = str(result.replay_failure) if result.replay_failure else ""
     run = history.run_id or run_id or ""

@@ -16,7 +16,6 @@ from temporalio.worker import (
 from activities.errors import failure_to_application_error, to_application_error, to_deployment_failure
 from iarnet.errors import InvalidInput
 from iarnet.models.backup_schedule import SCHEDULED_WORKFLOW
-from iarnet.models.bound_input import strip_binding
 from iarnet.models.job import SCHEDULED_JOB_WORKFLOW
 
 
@@ -29,8 +28,7 @@ def single_input_workflow_init(init: Callable[..., None]) -> Callable[..., None]
     @functools.wraps(init)
     def checked(self: Any, *inputs: Any) -> None:
         require_single_input(inputs)
-        # `__init__` runs before the interceptors that authenticate the input, so it must have no effects.
-        init(self, *map(strip_binding, inputs))
+        init(self, *inputs)
 
     return workflow.init(checked)
 

@@ -13,12 +13,7 @@ def set_up_temporal(
     ctx: typer.Context,
     profile: Annotated[str, typer.Option(metavar="NAME", help="The Temporal CLI profile to write.")] = "default",
 ) -> None:
-    """Connect the Temporal CLI and web UI to this node.
-
-    Workflow payloads are encrypted, so Temporal's tools need the node's codec server. This command prints the codec
-    endpoint for the web UI, and writes a profile with the API token to TEMPORAL_CONFIG_FILE, or else to the Temporal
-    CLI's default configuration file.
-    """
+    """Write a Temporal CLI profile for this node."""
     session = get_session(ctx)
     client = session.client
     if client.session:
@@ -26,15 +21,8 @@ def set_up_temporal(
         raise InvalidInput("The Temporal CLI cannot renew the token of a session.", where="--token", hint=hint)
     found = client.get("codec")
     file = find_config_file(session.environ)
-    codec = {"endpoint": client.address + found["codec_path"], "auth": f"Bearer {client.token}"}
-    write_profile(file, profile, address=found["address"], namespace=found["namespace"], codec=codec)
-    ui_endpoint = client.address + found["ui_codec_path"] if found["ui"] else ""
+    write_profile(file, profile, address=found["address"], namespace=found["namespace"])
     option = "" if profile == "default" else f" --profile {profile}"
     lines = [f"Wrote the profile {profile!r} to {file}. Try: temporal workflow list{option}"]
-    if ui_endpoint:
-        lines += [
-            f"To read runs at {found['ui']}, open its Codec Server settings and enter this endpoint. Keep it secret.",
-            ui_endpoint,
-        ]
-    result = {"file": str(file), "profile": profile, "ui": found["ui"], "ui_codec_endpoint": ui_endpoint}
+    result = {"file": str(file), "profile": profile, "ui": found["ui"]}
     session.output.print_result(result, "\n".join(lines))

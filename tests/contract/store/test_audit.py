@@ -198,14 +198,12 @@ async def test_ledger_records_allocations_and_releases(store: SqlStore, log: Aud
 async def test_records_changes_that_need_no_request(store: SqlStore, log: AuditLog, clock: ManualClock) -> None:
     begin = begin_input(git=GIT, cause="heal", actor="system")
     for _ in range(2):
-        await store.input_claims.claim("input", "run", entry(clock, action="workflow.start", actor="temporal-client"))
         deployment = await store.deployments.begin(begin)
         await store.deployments.finish(deployment.id, "failed", DeploymentProgress(app="shop"), None)
     for kind in ("instance.restarted", "app.degraded"):
         await store.events.add(AppEvent(time=clock(), app="shop", kind=kind, message="output of the instance"))
     records = await read(log)
     assert [(record.action, record.actor, record.project, record.outcome) for record in records] == [
-        ("workflow.start", "temporal-client", "lab", "succeeded"),
         ("deployment.begin", "system", "default", "succeeded"),
         ("deployment.finish", "system", "default", "failed"),
         ("instance.restarted", "system", "default", "succeeded"),

@@ -3,7 +3,6 @@
 from collections.abc import AsyncIterator, Mapping
 from dataclasses import replace
 from datetime import UTC, datetime
-from functools import partial
 from pathlib import Path
 
 import httpx
@@ -43,7 +42,7 @@ from tests.registries import OfflineRegistryClient
 from tests.stores import create_audit_log, new_store
 from tests.task_service import add_task_service
 from tests.unit.api.recording_gateway import RecordingGateway
-from workers.payload_codec import create_data_converter
+from workers.payload_converter import DATA_CONVERTER
 from workers.wiring.membership import open_membership
 
 TOKEN = "correct-horse"
@@ -107,7 +106,7 @@ async def api_context(tmp_path: Path) -> AsyncIterator[ApiContext]:
         temporal=await Client.connect(
             "127.0.0.1:1",
             lazy=True,
-            data_converter=create_data_converter(b"k" * 32, "default", partial(datetime.now, UTC)),
+            data_converter=DATA_CONVERTER,
         ),
         providers=SingleProviderRegistry(MemoryProvider()),
         secrets=EncryptedSecretStore(MemoryCiphertextStore(), b"k" * 32),

@@ -9,8 +9,6 @@ import subprocess
 import sys
 from collections.abc import AsyncIterator
 from dataclasses import replace
-from datetime import UTC, datetime
-from functools import partial
 from pathlib import Path
 
 import pytest
@@ -30,7 +28,7 @@ from iarnet.providers.memory.provider import MemoryProvider
 from tests.hypothesis_settings import DEEP, SEARCH_TIMEOUT_S
 from tests.unit.api.conftest import DB, EDGES, TOKEN, TREE, WEB
 from tests.unit.api.stub_workflows import StubActivities, create_stub_worker
-from workers.payload_codec import create_data_converter
+from workers.payload_converter import DATA_CONVERTER
 from workers.temporal.embedded_server import find_temporal_binary
 from workers.temporal.search_attributes import SEARCH_ATTRIBUTE_TYPES
 
@@ -52,7 +50,7 @@ async def temporal() -> AsyncIterator[Client]:
     keyword, number = SearchAttributeKey.for_keyword, SearchAttributeKey.for_int
     async with await WorkflowEnvironment.start_local(
         dev_server_existing_path=find_temporal_binary(""),
-        data_converter=create_data_converter(b"k" * 32, "default", partial(datetime.now, UTC)),
+        data_converter=DATA_CONVERTER,
         search_attributes=[
             number(name) if kind == "Int" else keyword(name) for name, kind in SEARCH_ATTRIBUTE_TYPES.items()
         ],
