@@ -18,6 +18,7 @@ from iarnet.config.settings import Settings
 from iarnet.config.tasks import ProcessTaskSettings, TaskSettings, VmTaskSettings
 from iarnet.providers.memory.provider import MemoryProvider
 from workers.node import run_node
+from workers.temporal.embedded_server import PROXIED_ADDRESS, open_temporal_sockets
 
 NODE = "bench"
 _REQUEST_TIMEOUT_S = 300.0
@@ -108,9 +109,10 @@ async def run_in_process_node(
         headers = {"Authorization": f"Bearer {node.token}"}
         http = httpx.AsyncClient(base_url=node.url, headers=headers, timeout=_REQUEST_TIMEOUT_S)
         await stack.enter_async_context(http)
-        server = None
+        server = proxy = None
         if not temporal.address:
             server = json.loads((settings.data_dir / "temporal" / "temporal.json").read_text())
-        address = f"127.0.0.1:{server['port']}" if server else temporal.address
-        client = await Client.connect(address, namespace=temporal.namespace)
+            proxy = stack.enter_context(open_temporal_sockets(settings.data_dir)).proxy
+        address = temporal.address or PROXIED_ADDRESS
+        client = await Client.connect(address, namespace=temporal.namespace, http_connect_proxy_config=proxy)
         yield InProcessNode(http, client, calls, psutil.Process(server["pid"]) if server else None)

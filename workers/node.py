@@ -260,8 +260,8 @@ async def run_node(
             await stack.enter_async_context(run_in_background(host_history, "host history"))
         # Health watches are recovered last: there are many, and they are rarely busy.
         stack.callback(asyncio.create_task(recovery.recover_slowly(watches)).cancel)
-        log.info("ready", role=role, url=url, temporal_ui=connected.ui, node=settings.node_name)
-        yield RunningNode(url, connected.workflows_url, token)
+        log.info("ready", role=role, url=url, node=settings.node_name)
+        yield RunningNode(url, "", token)
         log.info("stopping")
 
 
@@ -922,7 +922,7 @@ def _create_api_context(
         http_port=settings.gateway.http_port,
         https_port=settings.gateway.https_port,
         authority=adapters.issuers.get_ca_certificate,
-        temporal_ui=connected.ui,
+        temporal_ui="",
         allowed_hosts=(*settings.allowed_hosts, settings.api_address.host),
         backup_dir=settings.backup_dir,
         shared_git_directory=settings.git.shared_directory,

@@ -226,6 +226,10 @@ class TemporalSettings(Value):
     binary: str = Field(default="", description="path of the embedded server's `temporal` binary; empty detects it")
     port: PortNumber = Field(default=7233, description="loopback port of the embedded server; 0 picks a free port")
     ui_port: PortNumber = Field(default=8233, description="loopback port of the embedded web UI; 0 picks a free port")
+    isolated: bool = Field(
+        default=True,
+        description="isolate the embedded server; `false` lets every local user, task and web page control the node",
+    )
     strict: bool = Field(
         default=False, description="sync each embedded server transaction to disk; slower, but survives power loss"
     )

@@ -9,7 +9,7 @@ import sys
 import time
 import zlib
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass, field
 from functools import cached_property, partial
 from pathlib import Path
@@ -22,6 +22,7 @@ from tests.contract.docker_engine import sweeping_client
 from tests.e2e import node_fork
 from tests.e2e.command_line import CommandResult, run_cli
 from tests.e2e.node_fork import exit_with_parent
+from workers.temporal.embedded_server import TemporalSockets, find_temporal_processes, open_temporal_sockets
 
 PROGRAMS = Path(sys.executable).parent
 # One connection per request. `verify=False` avoids loading the CA bundle, which takes 25 ms; no test here uses TLS.
@@ -70,6 +71,8 @@ class NodeProcess:
     run: Callable[[], None] | None = None
     process: Process | None = None
     command: ClassVar[str] = "up"
+    _sockets: dict[int, TemporalSockets] = field(default_factory=dict, init=False)
+    _resources: ExitStack = field(default_factory=ExitStack, init=False)
 
     @property
     def data(self) -> Path:
@@ -162,7 +165,12 @@ class NodeProcess:
         """Stop the node and its servers, whatever state they are in."""
         if self.process and self.process.poll() is None:
             self.down()
-        for name in ("temporal/temporal.json", "gateway/process.json", "relay/process.json", "services/process.json"):
+        self._resources.close()
+        self._sockets.clear()
+        for process in find_temporal_processes(self.data):
+            with suppress(psutil.NoSuchProcess):
+                process.kill()
+        for name in ("gateway/process.json", "relay/process.json", "services/process.json"):
             record = self.data / name
             if record.exists():
                 server = json.loads(record.read_text())
@@ -199,8 +207,15 @@ class NodeProcess:
     def temporal_address(self) -> str:
         if address := self.extra.get("IARNET_TEMPORAL__ADDRESS"):
             return address
-        server = json.loads((self.data / "temporal" / "temporal.json").read_text())
-        return f"127.0.0.1:{server['port']}"
+        return f"unix://{self.temporal_sockets.grpc}"
+
+    @property
+    def temporal_sockets(self) -> TemporalSockets:
+        """The sockets of the embedded server. Their paths are valid until `cleanup`, also while the node is dead."""
+        key = self.data.stat().st_ino  # a test may replace the directory
+        if key not in self._sockets:
+            self._sockets[key] = self._resources.enter_context(open_temporal_sockets(self.data))
+        return self._sockets[key]
 
     @property
     def namespace(self) -> str:

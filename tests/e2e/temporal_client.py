@@ -4,12 +4,15 @@ from temporalio.client import Client
 
 from tests.e2e.harness import NodeProcess
 from workers.payload_converter import DATA_CONVERTER
+from workers.temporal.embedded_server import PROXIED_ADDRESS
 
 
 async def connect_client(node: NodeProcess, identity: str | None = None) -> Client:
     """Connect a client that converts its payloads as the node does."""
+    external = node.extra.get("IARNET_TEMPORAL__ADDRESS")
     return await Client.connect(
-        node.temporal_address,
+        external or PROXIED_ADDRESS,
+        http_connect_proxy_config=None if external else node.temporal_sockets.proxy,
         namespace=node.namespace,
         identity=identity,
         data_converter=DATA_CONVERTER,

@@ -68,9 +68,8 @@ def test_container_cannot_reach_node_ports(
     published = urlsplit(running.address("within")).port
     assert process_ports(running.data / "gateway" / "process.json") == {8080, published}
     assert running.process
-    temporal = running.data / "temporal" / "temporal.json"
-    ports = listening(running.process.pid) | process_ports(temporal)
-    assert {urlsplit(running.url).port, *ports_in(temporal)} <= ports
+    ports = listening(running.process.pid)
+    assert urlsplit(running.url).port in ports
 
     def answers(host: str, port: int | None) -> bool:
         """Whether anything listens there for the container."""
@@ -119,11 +118,6 @@ def addresses(engine: docker.APIClient, container: str) -> list[str]:
 
 def process_ports(record: Path) -> set[int]:
     return listening(json.loads(record.read_text())["pid"])
-
-
-def ports_in(temporal: Path) -> set[int]:
-    known = json.loads(temporal.read_text())
-    return {known["port"], known["ui_port"]}
 
 
 def listening(pid: int) -> set[int]:

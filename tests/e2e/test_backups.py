@@ -10,13 +10,13 @@ from typing import Any
 import docker
 import pytest
 from temporalio.api.workflowservice.v1 import RespondActivityTaskCompletedByIdRequest
-from temporalio.client import Client
 
 from iarnet.models.volume_helper import HELPER_IMAGE
 from tests.backups import damage_largest_pack, mount_small_disk, require_restic
 from tests.e2e.harness import NodeProcess, run_node, until
 from tests.e2e.kubernetes_node import list_objects, run_cluster_node
 from tests.e2e.repository import repository
+from tests.e2e.temporal_client import connect_client
 from tests.kubernetes_cluster import KubernetesCluster
 from tests.s3_server import ACCESS_KEY, SECRET_KEY, run_s3_server
 
@@ -200,7 +200,7 @@ def test_terminated_restore_keeps_the_application_stopped(running: NodeProcess, 
 
 def test_backup_whose_step_was_completed_through_temporal_fails(running: NodeProcess, repositories: Path) -> None:
     async def complete_pending_activity() -> None:
-        client = await Client.connect(running.temporal_address, namespace=running.namespace)
+        client = await connect_client(running)
         (pending,) = (await client.get_workflow_handle("change.draft").describe()).raw_description.pending_activities
         request = RespondActivityTaskCompletedByIdRequest(
             namespace=running.namespace, workflow_id="change.draft", activity_id=pending.activity_id

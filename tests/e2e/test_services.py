@@ -9,7 +9,6 @@ from pathlib import Path
 from typing import Any
 
 import grpc
-import psutil
 import pytest
 
 from tests.e2e.busybox import application, server
@@ -121,11 +120,8 @@ def test_failing_endpoint_leaves_the_rotation_and_returns(site: Site) -> None:
 
 def test_own_ports_are_refused_even_for_the_administrator(site: Site) -> None:
     node = site.node
-    temporal = psutil.Process(json.loads((node.data / "temporal" / "temporal.json").read_text())["pid"])
-    ports = {each.laddr.port for each in temporal.net_connections() if each.status == psutil.CONN_LISTEN}
     grpc_url = f"http://{(node.data / 'grpc_address').read_text()}"
-    assert len(ports) > 2
-    for url in (node.url, grpc_url, *(f"http://127.0.0.1:{port}" for port in ports)):
+    for url in (node.url, grpc_url):
         refused = node.api("POST", "/api/v1/services", {"name": "loop", "endpoints": [url]}).json()
         assert refused.get("code") == "InvalidUrl", url
 

@@ -9,7 +9,7 @@ from iarnet.errors import Conflict
 from iarnet.gateway.envoy.process.local import take_over_envoy
 from iarnet.gateway.envoy.process.paths import EnvoyPaths, prepare_envoy_paths
 from iarnet.runtime.process_lookup import find_process_by_argument
-from workers.temporal.embedded_server import stop_unrecorded_server
+from workers.temporal.embedded_server import stop_temporal_server
 
 WORK_DIR_PREFIX = ".node-backup-"
 """Starts the name of the temporary directory that a backup or a restore has in the data directory."""
@@ -49,7 +49,7 @@ async def take_over_processes(previous: Path, directory: Path) -> None:
 
     The proxies keep serving until that node starts, and needs their ports.
     """
-    await stop_unrecorded_server(previous / "temporal")
+    await stop_temporal_server(previous)
     for name in _ENVOY_DIRECTORIES:
         bootstrap = EnvoyPaths(previous / name, previous / name).bootstrap
         if process := await asyncio.to_thread(find_process_by_argument, str(bootstrap)):

@@ -7,7 +7,6 @@ from dataclasses import dataclass
 from datetime import timedelta
 from functools import partial
 from pathlib import Path
-from urllib.parse import quote
 
 from google.protobuf.duration_pb2 import Duration
 from temporalio.api.namespace.v1 import NamespaceConfig
@@ -35,15 +34,10 @@ _ATTRIBUTE_PROPAGATION_S = 2.5
 
 @dataclass(frozen=True)
 class TemporalConnection:
-    """A connected Temporal client. `ui` is the URL of the web UI, or empty if unknown."""
+    """A connected Temporal client, and the Unix socket of the web UI, which only the embedded server has."""
 
     client: Client
-    ui: str
-
-    @property
-    def workflows_url(self) -> str:
-        """The URL of this namespace's workflow list; the UI's home page shows another namespace."""
-        return f"{self.ui}/namespaces/{quote(self.client.namespace)}/workflows" if self.ui else ""
+    ui_socket: Path | None
 
 
 @asynccontextmanager
@@ -59,25 +53,17 @@ async def connect_temporal(
     """
     connect = partial(_connect, settings.temporal, identity, interceptors)
     if settings.temporal.address:
-        yield await connect(settings.temporal.address, "")
+        yield await connect(settings.temporal.address, None)
         return
-    directory = settings.data_dir / "temporal"
-    launch = partial(
-        embedded_server.start_temporal_server,
-        directory,
-        binary=settings.temporal.binary,
-        namespace=settings.temporal.namespace,
-        strict=settings.temporal.strict,
-        attributes=search_attributes.SEARCH_ATTRIBUTE_TYPES,
-    )
-    server = await launch(port=settings.temporal.port, ui_port=settings.temporal.ui_port)
-    supervisor = asyncio.create_task(embedded_server.supervise_temporal_server(server, launch))
+    server = await embedded_server.start_temporal_server(settings)
+    supervisor = asyncio.create_task(embedded_server.supervise_temporal_server(server, settings))
     try:
-        yield await _connect_with_retries(partial(connect, server.address, server.ui))
+        with embedded_server.open_temporal_sockets(settings.data_dir) as sockets:
+            yield await _connect_with_retries(partial(connect, embedded_server.PROXIED_ADDRESS, sockets))
     finally:
         supervisor.cancel()
         await asyncio.wait([supervisor])
-        await embedded_server.stop_temporal_server(directory)
+        await embedded_server.stop_temporal_server(settings.data_dir)
 
 
 async def _connect_with_retries(connect: Callable[[], Awaitable[TemporalConnection]]) -> TemporalConnection:
@@ -94,7 +80,7 @@ async def _connect(
     identity: str,
     interceptors: Sequence[Interceptor],
     address: str,
-    ui: str,
+    sockets: embedded_server.TemporalSockets | None,
 ) -> TemporalConnection:
     try:
         async with asyncio.timeout(_CONNECT_TIMEOUT_S):
@@ -108,12 +94,13 @@ async def _connect(
                 # For a nearby server, decompression takes longer than the transfer it saves.
                 grpc_compression=GrpcCompression.GZIP if temporal.tls.enabled else GrpcCompression.NONE,
                 api_key=_read_file("api_key_file", temporal.api_key_file).decode().strip() or None,
+                http_connect_proxy_config=sockets.proxy if sockets else None,
             )
             await _ensure_namespace(client)
         await _ensure_attributes(client)
     except (RPCError, RuntimeError, ValueError, TimeoutError) as error:
-        raise to_connection_error(address, error) from error
-    return TemporalConnection(client, ui)
+        raise to_connection_error(str(sockets.grpc) if sockets else address, error) from error
+    return TemporalConnection(client, sockets.ui if sockets else None)
 
 
 def _tls_config(tls: TemporalTlsSettings) -> TLSConfig:

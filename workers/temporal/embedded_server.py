@@ -1,4 +1,4 @@
-"""The embedded Temporal server: a child process on a SQLite file, listening on loopback.
+"""The embedded Temporal server: a child process on a SQLite file, reachable through two Unix sockets.
 
 It survives if the node is killed, and the next node process adopts it, so runs continue without loss or delay.
 """
@@ -8,30 +8,35 @@ import json
 import os
 import re
 import shutil
-import socket
 import subprocess
 import sys
-from contextlib import suppress
-from dataclasses import asdict, dataclass
-from functools import partial
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass
 from pathlib import Path
-from typing import Protocol
 
 import psutil
 import structlog
 from temporalio.client import Client
-from temporalio.service import RPCError
+from temporalio.service import HttpConnectProxyConfig, RPCError
 
-from iarnet.errors import PrerequisiteMissing
+from iarnet.config.settings import Settings
+from iarnet.errors import IarnetError, InvalidConfig, PrerequisiteMissing
 from iarnet.runtime import fault_injection
-from iarnet.runtime.process_lookup import find_process_by_argument, wait_for_process_exit
+from iarnet.runtime.process_lookup import wait_for_process_exit
+from workers.temporal.isolation import EXPOSURE, choose_isolation, launch_server, parse_isolation
+from workers.temporal.launcher import GRPC_SOCKET, LOG_FILE, UI_SOCKET
+from workers.temporal.search_attributes import SEARCH_ATTRIBUTE_TYPES
 
-# Keep in sync with `deploy/temporal/dynamicconfig.yaml`.
+PROXIED_ADDRESS = "127.0.0.1:1"
+"""The address for a client that uses `TemporalSockets.proxy`. Nothing connects to it."""
+
 MIN_SERVER_VERSION = (1, 32)
 """The version of the bundled server. An older one on the PATH would get a database with a newer schema."""
 
 _VERSION_TIMEOUT_S = 30
 
+# Keep in sync with `deploy/temporal/dynamicconfig.yaml`.
 DYNAMIC_CONFIG = (
     # The default limit of 20 polls per second and shard adds about 50 ms to every dispatch. The timer limit stays:
     # most timers are deadlines of finished tasks, and without a limit each is read separately.
@@ -43,7 +48,9 @@ DYNAMIC_CONFIG = (
     "frontend.enableUpdateWorkflowExecution=true",
 )
 _READY_TIMEOUT_S = 30.0
+_STOP_TIMEOUT_S = 10.0
 _PORT_RACE_RETRIES = 2
+_MAX_SOCKET_PATH_BYTES = 103  # on macOS; Linux allows 107
 _LAST_LINES = 10
 _TAIL_CHARACTERS = 20_000
 _POLL_INTERVAL_S = 1.0
@@ -54,161 +61,111 @@ log = structlog.get_logger()
 
 @dataclass(frozen=True)
 class EmbeddedTemporalServer:
-    """A running server. `pid` and `created` (Unix time in seconds) together identify its process."""
+    """A running server, and the relay between its ports and its sockets."""
 
-    pid: int
-    created: float
-    port: int
-    ui_port: int
+    process: psutil.Process
+    relay: psutil.Process
+    isolation: str
+
+
+@dataclass(frozen=True)
+class TemporalSockets:
+    """The sockets of the gRPC API and the web UI, which only the node's user can open."""
+
+    grpc: Path
+    ui: Path
 
     @property
-    def address(self) -> str:
-        """The gRPC address."""
-        return f"127.0.0.1:{self.port}"
-
-    @property
-    def ui(self) -> str:
-        """The URL of the web UI."""
-        return f"http://127.0.0.1:{self.ui_port}"
+    def proxy(self) -> HttpConnectProxyConfig:
+        """The option with which Temporal's SDK connects through the socket."""
+        return HttpConnectProxyConfig(f"unix:{self.grpc}")
 
 
-class TemporalServerLauncher(Protocol):
-    """`start_temporal_server` with all arguments bound except the ports."""
-
-    async def __call__(self, *, port: int, ui_port: int, exact_ports: bool = False) -> EmbeddedTemporalServer:
-        """Start or adopt the server."""
-
-
-async def start_temporal_server(
-    directory: Path,
-    *,
-    binary: str,
-    namespace: str,
-    port: int,
-    ui_port: int,
-    strict: bool,
-    attributes: dict[str, str],
-    exact_ports: bool = False,
-) -> EmbeddedTemporalServer:
-    """Adopt the server that is running on this directory, or start one.
-
-    A port that is in use, or is taken between the check and the start, is replaced by a free one unless `exact_ports`
-    is set.
+@contextmanager
+def open_temporal_sockets(data_dir: Path) -> Iterator[TemporalSockets]:
+    """Yield paths that fit into a socket address. Within the block, this user's other processes can use them too.
 
     Raises:
-        PrerequisiteMissing: The binary is missing, or the server fails to start.
+        InvalidConfig: The path of the data directory is too long, and the system is not Linux.
     """
-    directory.mkdir(mode=0o700, parents=True, exist_ok=True)
-    if running := _find_recorded(directory):
-        return running
-    if running := await asyncio.to_thread(_find_unrecorded, directory):
-        return await _record_when_ready(directory, running, namespace)
-    launch = partial(
-        _launch,
-        directory,
-        binary=binary,
-        namespace=namespace,
-        strict=strict,
-        attributes=attributes,
-        exact_ports=exact_ports,
-    )
-    for _ in range(_PORT_RACE_RETRIES):
-        try:
-            return await launch(port=port, ui_port=ui_port)
-        except PrerequisiteMissing:
-            if exact_ports or "address already in use" not in _tail(directory / "temporal.log"):
-                raise
-    return await launch(port=0, ui_port=0)
-
-
-async def _launch(
-    directory: Path,
-    *,
-    binary: str,
-    namespace: str,
-    port: int,
-    ui_port: int,
-    strict: bool,
-    attributes: dict[str, str],
-    exact_ports: bool,
-) -> EmbeddedTemporalServer:
-    argv = [
-        *(find_temporal_binary(binary), "server", "start-dev", "--db-filename", str(_database_file(directory))),
-        *("--ip", "127.0.0.1", "--ui-ip", "127.0.0.1"),
-        *(
-            "--port",
-            str(port := _pick_port(port, exact_ports)),
-            "--ui-port",
-            str(ui_port := _pick_port(ui_port, exact_ports)),
-        ),
-        *("--namespace", namespace, "--log-format", "json", "--log-level", "warn"),
-        *("--sqlite-pragma", "journal_mode=wal", "--sqlite-pragma", f"synchronous={2 if strict else 1}"),
-        *(part for value in DYNAMIC_CONFIG for part in ("--dynamic-config-value", value)),
-        *(part for name, kind in attributes.items() for part in ("--search-attribute", f"{name}={kind}")),
-    ]
-    with (directory / "temporal.log").open("ab") as output:
-        # A separate session: Ctrl-C must reach only the node, which then stops the server.
-        process = await asyncio.create_subprocess_exec(
-            *argv, stdin=asyncio.subprocess.DEVNULL, stdout=output, stderr=output, start_new_session=True
-        )
-    server = EmbeddedTemporalServer(process.pid, psutil.Process(process.pid).create_time(), port, ui_port)
-    fault_injection.crash_if_fault_armed("temporal.started")
+    descriptor = os.open(data_dir, os.O_RDONLY)
     try:
-        return await _record_when_ready(directory, server, namespace)
-    except BaseException:
-        with suppress(ProcessLookupError):
-            process.kill()
-        raise
+        directory = data_dir.absolute() / "temporal"
+        if len(bytes(directory / GRPC_SOCKET)) > _MAX_SOCKET_PATH_BYTES:
+            if sys.platform != "linux":
+                raise InvalidConfig(f"{data_dir} is too long for a socket.", where="data_dir", hint="Shorten it.")
+            directory = Path(f"/proc/{os.getpid()}/fd/{descriptor}/temporal")
+        yield TemporalSockets(directory / GRPC_SOCKET, directory / UI_SOCKET)
+    finally:
+        os.close(descriptor)
 
 
-async def _record_when_ready(
-    directory: Path, server: EmbeddedTemporalServer, namespace: str
-) -> EmbeddedTemporalServer:
-    """Wait until the server responds, then write its state file, so that any reader of the file can use it."""
-    await _wait_until_ready(server, namespace, directory / "temporal.log")
-    temporary = _state_file(directory).with_suffix(".new")
-    temporary.write_text(json.dumps(asdict(server)))
-    temporary.replace(_state_file(directory))
+async def start_temporal_server(settings: Settings) -> EmbeddedTemporalServer:
+    """Adopt the server that is running on the data directory, or start one.
+
+    Raises:
+        PrerequisiteMissing: The binary is missing, or the server cannot be isolated or fails to start.
+    """
+    directory = _get_directory(settings.data_dir)
+    directory.mkdir(mode=0o700, parents=True, exist_ok=True)
+    directory.chmod(0o700)
+    server = await _adopt(settings) or await _launch(settings)
+    if server.isolation == "none":
+        log.warning(f"embedded Temporal is not isolated: {EXPOSURE}", hint="Remove the setting temporal.isolated.")
+    record = {"pid": server.process.pid, "created": server.process.create_time(), "isolation": server.isolation}
+    (directory / "temporal.new").write_text(json.dumps(record))
+    (directory / "temporal.new").replace(directory / "temporal.json")
     return server
 
 
-async def supervise_temporal_server(server: EmbeddedTemporalServer, launch: TemporalServerLauncher) -> None:
-    """Restart the server on the same ports whenever it exits, until cancelled.
+async def supervise_temporal_server(server: EmbeddedTemporalServer, settings: Settings) -> None:
+    """Restart the server and its relay whenever either exits, until cancelled.
 
     Clients and workers reconnect on their own, and runs continue. Meanwhile, the API reports `PrerequisiteMissing`.
     """
     while True:
-        await wait_for_process_exit(server.pid, _POLL_INTERVAL_S)
-        if _find_process(server):
-            continue
-        log.warning("embedded Temporal exited; restarting", port=server.port)
+        while _is_alive(server.relay):  # it exits with the server
+            await wait_for_process_exit(server.relay.pid, _POLL_INTERVAL_S)
+        log.warning("embedded Temporal exited; restarting")
         try:
-            server = await launch(port=server.port, ui_port=server.ui_port, exact_ports=True)
+            server = await start_temporal_server(settings)
             continue
-        except PrerequisiteMissing as error:
-            log.error("embedded Temporal failed to start", problem=error.message, log=error.log)
-        except OSError as error:  # out of memory, or no disk space for the log
+        except IarnetError as error:
+            log.error("embedded Temporal failed to start", problem=error.message, hint=error.hint, log=error.log)
+        except (OSError, psutil.Error) as error:  # out of memory, or no disk space
             log.error("embedded Temporal failed to start", problem=str(error))
         await asyncio.sleep(_RESTART_DELAY_S)
 
 
-async def stop_temporal_server(directory: Path) -> None:
-    """Stop the server that runs on this directory, if any."""
-    await _stop(_find_recorded(directory))
-    _state_file(directory).unlink(missing_ok=True)
+async def stop_temporal_server(data_dir: Path) -> None:
+    """Stop the server and the relay that were started on this data directory, which may no longer exist."""
+    for process in await asyncio.to_thread(find_temporal_processes, data_dir):
+        for send_signal in (process.terminate, process.kill):
+            with suppress(psutil.NoSuchProcess, TimeoutError):
+                send_signal()
+                async with asyncio.timeout(_STOP_TIMEOUT_S):
+                    while _is_alive(process):
+                        await wait_for_process_exit(process.pid, _POLL_INTERVAL_S)
+    with suppress(OSError):
+        for name in ("temporal.json", GRPC_SOCKET, UI_SOCKET):
+            (_get_directory(data_dir) / name).unlink(missing_ok=True)
 
 
-async def stop_unrecorded_server(directory: Path) -> None:
-    """Stop a server that was started on this directory, which may no longer exist."""
-    await _stop(await asyncio.to_thread(_find_unrecorded, directory))
+def find_temporal_processes(data_dir: Path) -> list[psutil.Process]:
+    """Return this user's server and relay on a data directory, also if they run in a container.
 
-
-async def _stop(server: EmbeddedTemporalServer | None) -> None:
-    if server and (process := _find_process(server)):
-        process.terminate()
-        await asyncio.to_thread(psutil.wait_procs, [process], 10)
-        if process.is_running():
-            process.kill()
+    No record is needed, because a node may crash before it has written one.
+    """
+    directory, found = _get_directory(data_dir), []
+    databases = {str(each / "temporal.db") for each in (directory, data_dir / "temporal")}
+    for pid in psutil.pids():
+        with suppress(psutil.Error):
+            argv = (process := psutil.Process(pid)).cmdline()
+            is_server = "start-dev" in argv and os.geteuid() == process.uids().effective
+            # The working directory identifies a server whose data directory has been moved.
+            if is_server and (databases.intersection(argv) or process.cwd() == str(directory)):
+                found.append(process)
+    return found
 
 
 def find_temporal_binary(binary: str) -> str:
@@ -244,69 +201,79 @@ def _is_recent(binary: str) -> bool:
     return match is not None and (int(match[1]), int(match[2])) >= MIN_SERVER_VERSION
 
 
-def _state_file(directory: Path) -> Path:
-    return directory / "temporal.json"
+def _get_directory(data_dir: Path) -> Path:
+    return (data_dir / "temporal").resolve()
 
 
-def _find_recorded(directory: Path) -> EmbeddedTemporalServer | None:
+async def _adopt(settings: Settings) -> EmbeddedTemporalServer | None:
+    """Return the running server if it is isolated and reachable. Stop any other: two would corrupt the database."""
+    if not (processes := await asyncio.to_thread(find_temporal_processes, settings.data_dir)):
+        return None
+    directory = _get_directory(settings.data_dir)
+    has_sockets = all((directory / name).exists() for name in (GRPC_SOCKET, UI_SOCKET))
+    for server in filter(None, map(_find_relay, processes)):
+        with suppress(PrerequisiteMissing, psutil.Error):
+            is_isolated = server.isolation in ("namespace", "container")
+            is_acceptable = is_isolated or server.isolation == await choose_isolation(settings)
+            if is_acceptable and has_sockets and str(directory) in server.relay.cmdline():
+                return await _wait_until_ready(server.process.pid, settings)
+    await stop_temporal_server(settings.data_dir)
+    return None
+
+
+async def _launch(settings: Settings, retries: int = _PORT_RACE_RETRIES) -> EmbeddedTemporalServer:
+    temporal, directory = settings.temporal, _get_directory(settings.data_dir)
+    command = [
+        *(os.path.abspath(find_temporal_binary(temporal.binary)), "server", "start-dev"),
+        *("--db-filename", str(directory / "temporal.db"), "--ip", "127.0.0.1", "--ui-ip", "127.0.0.1"),
+        *("--namespace", temporal.namespace, "--log-format", "json", "--log-level", "warn"),
+        *("--sqlite-pragma", "journal_mode=wal", "--sqlite-pragma", f"synchronous={2 if temporal.strict else 1}"),
+        *(part for value in DYNAMIC_CONFIG for part in ("--dynamic-config-value", value)),
+        *(part for name, kind in SEARCH_ATTRIBUTE_TYPES.items() for part in ("--search-attribute", f"{name}={kind}")),
+    ]
+    pid = await launch_server(settings, await choose_isolation(settings), directory, command)
+    fault_injection.crash_if_fault_armed("temporal.started")
     try:
-        server = EmbeddedTemporalServer(**json.loads(_state_file(directory).read_text()))
-    except (OSError, ValueError, TypeError):
-        return None
-    return server if _find_process(server) else None
+        return await _wait_until_ready(pid, settings)
+    except PrerequisiteMissing as error:
+        await stop_temporal_server(settings.data_dir)
+        if not retries or not any("address already in use" in line for line in error.log):
+            raise
+    return await _launch(settings, retries - 1)
 
 
-def _find_unrecorded(directory: Path) -> EmbeddedTemporalServer | None:
-    """Find a server whose node crashed before recording it. A second server would corrupt the database."""
-    if (process := find_process_by_argument(str(_database_file(directory)))) is None:
-        return None
-    argv = process.cmdline()
-    port, ui_port = (int(argv[argv.index(option) + 1]) for option in ("--port", "--ui-port"))
-    return EmbeddedTemporalServer(process.pid, process.create_time(), port, ui_port)
-
-
-def _database_file(directory: Path) -> Path:
-    return directory / "temporal.db"
-
-
-def _find_process(server: EmbeddedTemporalServer) -> psutil.Process | None:
-    """Return the server's process, or None if it has exited or its PID was reused."""
-    try:
-        process = psutil.Process(server.pid)
-        alive = process.status() != psutil.STATUS_ZOMBIE and abs(process.create_time() - server.created) < 0.05
-    except psutil.NoSuchProcess:
-        return None
-    return process if alive else None
-
-
-def _pick_port(port: int, exact_ports: bool) -> int:
-    """Return the port, or a free one if it is 0 or in use. With `exact_ports`, a port in use is an error."""
-    for candidate in (port,) if exact_ports else (port, 0):
-        with socket.socket() as probe:
-            probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-            try:
-                probe.bind(("127.0.0.1", candidate))
-            except OSError:
-                continue
-            return int(probe.getsockname()[1])
-    raise PrerequisiteMissing(
-        f"Port {port} on 127.0.0.1 is already in use.", where="temporal.port", hint="Stop the process that uses it."
-    )
-
-
-async def _wait_until_ready(server: EmbeddedTemporalServer, namespace: str, log: Path) -> None:
+async def _wait_until_ready(pid: int, settings: Settings) -> EmbeddedTemporalServer:
+    log = _get_directory(settings.data_dir) / LOG_FILE
     deadline = asyncio.get_running_loop().time() + _READY_TIMEOUT_S
-    while asyncio.get_running_loop().time() < deadline:
-        if _find_process(server) is None:
-            raise _start_error("exited", log)
-        try:
-            client = await Client.connect(server.address, namespace=namespace)
-            await client.count_workflows()
-        except (RPCError, RuntimeError):
+    with open_temporal_sockets(settings.data_dir) as sockets, suppress(psutil.NoSuchProcess):
+        process = psutil.Process(pid)
+        while _is_alive(process):
+            with suppress(RPCError, RuntimeError):
+                client = await Client.connect(
+                    PROXIED_ADDRESS, namespace=settings.temporal.namespace, http_connect_proxy_config=sockets.proxy
+                )
+                await client.count_workflows()
+                if server := _find_relay(process):
+                    return server
+            if asyncio.get_running_loop().time() > deadline:
+                raise _start_error(f"did not respond within {_READY_TIMEOUT_S:g} s", log)
             await asyncio.sleep(0.05)
-        else:
-            return
-    raise _start_error(f"did not respond within {_READY_TIMEOUT_S:g} s", log)
+    raise _start_error("exited", log)
+
+
+def _find_relay(process: psutil.Process) -> EmbeddedTemporalServer | None:
+    with suppress(psutil.Error):
+        for child in process.children():
+            if isolation := parse_isolation(child.cmdline()):
+                return EmbeddedTemporalServer(process, child, isolation)
+    return None
+
+
+def _is_alive(process: psutil.Process) -> bool:
+    try:
+        return process.is_running() and process.status() != psutil.STATUS_ZOMBIE
+    except psutil.NoSuchProcess:
+        return False
 
 
 def _start_error(problem: str, log: Path) -> PrerequisiteMissing:
@@ -317,4 +284,4 @@ def _start_error(problem: str, log: Path) -> PrerequisiteMissing:
 
 
 def _tail(log: Path) -> str:
-    return log.read_text(errors="replace")[-_TAIL_CHARACTERS:]
+    return log.read_text(errors="replace")[-_TAIL_CHARACTERS:] if log.exists() else ""
