@@ -14,6 +14,7 @@ from iarnet.errors import (
     GatewayError,
     NotFound,
     QuotaExceeded,
+    ResetRefused,
     RolloutRefused,
     StopUnconfirmed,
     VolumeUnavailable,
@@ -25,7 +26,7 @@ from iarnet.models.activity_io import BeginChangeInput, FinishChangeInput
 from iarnet.models.app import AppEvent, AppOverrides, AppStatus
 from iarnet.models.deployment import Deployment
 from iarnet.models.instance import Instance
-from iarnet.models.workflow_io import AnalyzeRequest, ChangeResult
+from iarnet.models.workflow_io import AnalyzeRequest, ChangeRequest, ChangeResult
 from iarnet.monitoring.published_ports import (
     PublishedPort,
     PublishedPortChecker,
@@ -35,6 +36,7 @@ from iarnet.monitoring.published_ports import (
 from iarnet.monitoring.waiting_components import load_waiting_components
 from iarnet.observability.tracing import get_trace_id
 from iarnet.planning.override_merge import get_requested_variables
+from iarnet.planning.retry_request import build_reset_request, is_maintenance
 from iarnet.runtime import fault_injection
 from iarnet.store.base import Clock, Store
 
@@ -78,6 +80,33 @@ class DeploymentRecordActivities:
         fault_injection.crash_if_fault_armed("deployment.begun")
         await self._add_event(deployment, "change.started", f"{begin.cause}: deployment {deployment.id} started")
         return deployment
+
+    @activity.defn
+    async def plan_retry(self, run_id: str) -> ChangeRequest:
+        """Return the request that retries the deployment of a run which was reset.
+
+        Raises:
+            ResetRefused: The run has no failed deployment, or a retry would undo a later change.
+        """
+        deployments = self._store.deployments
+        failed = await deployments.find_by_run(run_id)
+        request = await deployments.get_request(failed.id) if failed else None
+        if failed is None or request is None:
+            raise ResetRefused("The node has no deployment of this run.", where=run_id, hint="Run `iarnet deploy`.")
+        app = failed.app
+        hint = f"See `iarnet status {app} --deployments`, then run `iarnet retry {app}` or `iarnet deploy {app}`."
+        if failed.status == "succeeded":
+            raise ResetRefused(f"Deployment {failed.id} succeeded, so it needs no retry.", where=app, hint=hint)
+        pending = (await self._store.apps.get(app)).settings.pending if await self._app_exists(app) else ()
+        retry = build_reset_request(request, failed, pending)
+        (newest,) = await deployments.list(app, limit=1)
+        for later in await deployments.list(app, limit=newest.number - failed.number):
+            if later.number <= failed.number or (is_maintenance(later) and not is_maintenance(failed)):
+                continue
+            if later.status == "succeeded" or await deployments.get_request(later.id) != retry:
+                message = f"A retry of deployment {failed.id} would undo the later change {later.id} ({later.cause})."
+                raise ResetRefused(message, where=app, hint=hint)
+        return retry
 
     @activity.defn
     async def get_analyzed_commit(self, request: AnalyzeRequest) -> str:

@@ -1,12 +1,15 @@
 """Conversion between `IarnetError` and Temporal failures, and the retry limits for errors."""
 
 import errno
+import json
 import sys
 import time
+from collections.abc import Mapping
 from datetime import timedelta
 from typing import Any
 
 from temporalio import activity
+from temporalio.api.common.v1 import Payload
 from temporalio.exceptions import ActivityError, ApplicationError, FailureError, TimeoutError, TimeoutType
 from temporalio.worker import ActivityInboundInterceptor, ExecuteActivityInput, Interceptor
 
@@ -14,6 +17,7 @@ from iarnet.errors import (
     GatewayUnavailable,
     IarnetError,
     ProviderUnavailable,
+    ResetRefused,
     StoreUnavailable,
     error_from_details,
 )
@@ -27,6 +31,10 @@ from iarnet.secrets.base import SecretStore
 _DEFAULT_ERROR_LIMIT = 6
 _ERROR_LIMITS: dict[type[IarnetError], int] = {ProviderUnavailable: 8, GatewayUnavailable: 8, StoreUnavailable: 12}
 _UNEXPECTED_ERROR_LIMIT = 3
+_LOG_LINES_IN_MESSAGE = 5
+
+RUN_ID_HEADER = "iarnet-run-id"
+"""The header of an activity or a child workflow that names the run which issued it."""
 
 
 def to_application_error(error: IarnetError, count: int = 1) -> ApplicationError:
@@ -35,8 +43,15 @@ def to_application_error(error: IarnetError, count: int = 1) -> ApplicationError
     The result is retryable only if the error is and `count`, the activity's consecutive errors, is below the limit.
     The limit is enforced here because a retry policy would also count attempts lost to node crashes.
     """
-    message = _append_hint(error.message, error.hint)
+    message = _format_message(_from_iarnet_error(error))
     return ApplicationError(message, error.details(), type=error.code, non_retryable=_is_final(error, count))
+
+
+def require_issuing_run(headers: Mapping[str, Payload], run_id: str | None) -> None:
+    """Fail a step with `ResetRefused` if a reset has copied it from another run into the run `run_id`."""
+    if RUN_ID_HEADER in headers and json.loads(headers[RUN_ID_HEADER].data) != run_id:
+        message, hint = "This step belongs to the run that was reset, and is not repeated.", "See the run's result."
+        raise to_application_error(ResetRefused(message, where=run_id or "", hint=hint))
 
 
 def redact_error(error: IarnetError, secrets: SecretStore) -> IarnetError:
@@ -77,23 +92,24 @@ def to_deployment_failure(error: BaseException) -> DeploymentFailure:
     return DeploymentFailure(
         code=kind,
         message=getattr(cause, "message", str(cause)) or kind,
-        hint="See the workflow history in the Temporal web UI for details.",
+        hint="See the node's log for details: `iarnet node logs`.",
     )
 
 
 def failure_to_application_error(failure: DeploymentFailure) -> ApplicationError:
     """Convert a `DeploymentFailure` to the non-retryable `ApplicationError` that fails a run."""
+    details = failure.model_dump(mode="json")
+    return ApplicationError(_format_message(failure), details, type=failure.code, non_retryable=True)
+
+
+def _format_message(failure: DeploymentFailure) -> str:
+    """Join the code, the cause, the next step and the last output, because Temporal's tools show only the message."""
     has_prefix = not failure.component or failure.message.startswith(failure.component)
     component = "" if has_prefix else f"{failure.component}: "
-    message = _append_hint(component + failure.message, failure.hint)
+    message = f"{failure.code}: {component}{failure.message.removesuffix('.')}. {failure.hint}".strip()
     if failure.rollback_leftovers:
         message = f"{message.removesuffix('.')}. Not rolled back: {'; '.join(failure.rollback_leftovers)}."
-    return ApplicationError(message, failure.model_dump(mode="json"), type=failure.code, non_retryable=True)
-
-
-def _append_hint(message: str, hint: str) -> str:
-    """Append the hint to the message, because Temporal's tools show only the message."""
-    return f"{message.removesuffix('.')}. {hint}" if hint else message
+    return "\n".join((message, "Last output:", *failure.log[-_LOG_LINES_IN_MESSAGE:])) if failure.log else message
 
 
 def _from_iarnet_error(error: IarnetError) -> DeploymentFailure:
@@ -181,6 +197,7 @@ class _ActivityInbound(ActivityInboundInterceptor):
         self._errors = errors
 
     async def execute_activity(self, input: ExecuteActivityInput) -> Any:
+        require_issuing_run(input.headers, activity.info().workflow_run_id)
         try:
             result = await self._execute_mapping_disk_full(input)
             self._errors.reset()

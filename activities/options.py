@@ -16,6 +16,17 @@ from iarnet.models.container import MAX_DRAIN_TIMEOUT_S, MAX_STOP_GRACE_PERIOD_S
 SHARED_TASK_QUEUE = "iarnet"
 """Task queue for all workflows and for activities that any node can run."""
 
+WATCH_WORKFLOW_TYPES = (
+    "HealthWatch",
+    "ProviderWatch",
+    "CertificateWatch",
+    "Gossip",
+    "Lease",
+    "SwarmGroup",
+    "Rollout",
+)
+"""The workflows that follow a state. All others carry out one request."""
+
 _RETRY = RetryPolicy(initial_interval=timedelta(seconds=0.2), backoff_coefficient=2.0)
 
 

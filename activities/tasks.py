@@ -8,7 +8,7 @@ from temporalio.client import Client
 from temporalio.service import RPCError, RPCStatusCode
 
 from activities.options import SHARED_TASK_QUEUE
-from iarnet.errors import NotFound, ProviderUnavailable, Unauthorized
+from iarnet.errors import NotFound, ProviderUnavailable
 from iarnet.models.access import ACTOR_MEMO_KEY
 from iarnet.models.claim import SubmitClaimInput
 from iarnet.models.task import RunTaskRequest, SubmitTaskInput, Task, TaskKind, TaskNotice, TaskResult
@@ -78,15 +78,11 @@ class TaskActivities:
     @activity.defn
     async def submit_task(self, request: SubmitTaskInput) -> None:
         """Queue the task of a workflow that was started directly in Temporal."""
-        if request.is_reset:
-            raise Unauthorized("A reset does not run a task again.", where=request.id, hint="Submit a new task.")
         await self._service.submit_with_id(request.id, request.spec, request.actor)
 
     @activity.defn
     async def submit_claim(self, request: SubmitClaimInput) -> None:
         """Queue the claim of a workflow that was started directly in Temporal."""
-        if request.is_reset:
-            raise Unauthorized("A reset does not create a claim again.", where=request.id, hint="Create a new claim.")
         await ClaimService(self._service).create(request.spec, request.actor, claim_id=request.id)
 
     @activity.defn

@@ -16,7 +16,7 @@ IarnetError
 ├── Conflict 409
 │   └── AlreadyExists, ChangeInProgress, PortTaken, SpecMismatch, StaleEpoch, VolumeUnavailable,
 │       StopUnconfirmed, ConfirmationRequired, ClockSkew, ProtocolMismatch, MembershipRevoked, RunOverlap,
-│       RolloutRefused, RequestInProgress, RequestOutcomeUnknown
+│       RolloutRefused, ResetRefused, RequestInProgress, RequestOutcomeUnknown
 ├── SourceError 502 (retryable)
 │   └── RepositoryNotFound 404, RefNotFound 404, AccessDenied 403, SourceTooLarge 413
 ├── BuildFailed 422
@@ -233,6 +233,10 @@ class ConfirmationRequired(Conflict):
 
 class RolloutRefused(Conflict):
     """A revision cannot follow its rollout strategy, or a change cannot run during a rollout."""
+
+
+class ResetRefused(Conflict):
+    """A reset in Temporal would repeat or undo a change."""
 
 
 class ClockSkew(Conflict):

@@ -775,6 +775,7 @@ def _create_activities(
     return ActivityGroups(
         shared=[
             record_activities.begin_change,
+            record_activities.plan_retry,
             record_activities.get_analyzed_commit,
             record_activities.finish_change,
             planning_activities.prepare_change,

@@ -10,12 +10,14 @@ from typing import Any
 
 from pydantic import BaseModel, TypeAdapter, ValidationError
 from temporalio.api.common.v1 import Payload
+from temporalio.api.failure.v1 import Failure
 from temporalio.contrib.pydantic import (
     PydanticJSONPlainPayloadConverter,
     PydanticPayloadConverter,
     pydantic_data_converter,
 )
-from temporalio.converter import CompositePayloadConverter
+from temporalio.converter import CompositePayloadConverter, DefaultFailureConverter, PayloadConverter
+from temporalio.exceptions import FailureError
 
 from activities.errors import to_application_error
 from iarnet.errors import InvalidInput, PayloadTooLarge
@@ -104,4 +106,15 @@ def _invalid_input_error(error: ValidationError) -> InvalidInput:
     )
 
 
-DATA_CONVERTER = dataclasses.replace(pydantic_data_converter, payload_converter_class=StrictPayloadConverter)
+class _FailureConverter(DefaultFailureConverter):
+    """Failure converter that keeps a stack trace only for a bug in workflow code, where it helps the reader."""
+
+    def to_failure(self, exception: BaseException, payload_converter: PayloadConverter, failure: Failure) -> None:
+        super().to_failure(exception, payload_converter, failure)
+        if isinstance(exception, FailureError):
+            failure.stack_trace = ""
+
+
+DATA_CONVERTER = dataclasses.replace(
+    pydantic_data_converter, payload_converter_class=StrictPayloadConverter, failure_converter_class=_FailureConverter
+)

@@ -10,7 +10,7 @@ from iarnet.models.deployment import DeploymentFailure
 from iarnet.models.task import TaskNotice
 from workflows.runtime.actor import get_run_actor
 from workflows.runtime.workflow_id import require_workflow_id
-from workflows.task_attempts import TaskAttempts, is_reset_run
+from workflows.task_attempts import TaskAttempts
 
 
 @workflow.defn
@@ -42,6 +42,6 @@ class GpuClaim:
         if request.spec:
             await workflow.execute_local_activity_method(
                 TaskActivities.submit_claim,
-                SubmitClaimInput(id=request.id, spec=request.spec, actor=get_run_actor(), is_reset=is_reset_run()),
+                SubmitClaimInput(id=request.id, spec=request.spec, actor=get_run_actor()),
                 **LOCAL_ACTIVITY_OPTIONS,
             )

@@ -9,7 +9,7 @@ from iarnet.models.deployment import DeploymentFailure
 from iarnet.models.task import RunTaskRequest, SubmitTaskInput, TaskNotice, TaskResult
 from workflows.runtime.actor import get_run_actor
 from workflows.runtime.workflow_id import require_workflow_id
-from workflows.task_attempts import TaskAttempts, is_reset_run
+from workflows.task_attempts import TaskAttempts
 
 
 @workflow.defn
@@ -41,6 +41,6 @@ class RunTask:
         if request.spec:
             await workflow.execute_local_activity_method(
                 TaskActivities.submit_task,
-                SubmitTaskInput(id=request.id, spec=request.spec, actor=get_run_actor(), is_reset=is_reset_run()),
+                SubmitTaskInput(id=request.id, spec=request.spec, actor=get_run_actor()),
                 **LOCAL_ACTIVITY_OPTIONS,
             )

@@ -64,9 +64,3 @@ class TaskAttempts:
     async def _stop(self, task_id: str, work: "asyncio.Task[TaskResult | None]") -> None:
         await workflow.execute_local_activity_method(TaskActivities.stop_task, task_id, **LOCAL_ACTIVITY_OPTIONS)
         await work
-
-
-def is_reset_run() -> bool:
-    """Return whether this run is a reset of the original one. A run that has continued as new submits nothing."""
-    info = workflow.info()
-    return info.run_id != info.first_execution_run_id

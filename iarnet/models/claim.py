@@ -97,9 +97,8 @@ class GpuClaimRequest(WorkflowRequest):
 
 
 class SubmitClaimInput(Value):
-    """Input of the activity that creates a claim. `is_reset` means that the run is a reset of the original one."""
+    """Input of the activity that creates a claim."""
 
     id: TaskId
     spec: ClaimSpec
     actor: str
-    is_reset: bool

@@ -347,12 +347,11 @@ class RunTaskRequest(WorkflowRequest):
 
 
 class SubmitTaskInput(Value):
-    """Input of the activity that submits a task. `is_reset` means that the run is a reset of the original one."""
+    """Input of the activity that submits a task."""
 
     id: TaskId
     spec: TaskSpec
     actor: str
-    is_reset: bool
 
 
 class TaskNotice(Value):

@@ -2,6 +2,7 @@
 
 from collections.abc import Collection, Iterable
 
+from iarnet.models.access import SYSTEM_ACTOR
 from iarnet.models.app import App
 from iarnet.models.deployment import Deployment
 from iarnet.models.variables import ALL_COMPONENTS
@@ -73,3 +74,26 @@ def build_retry_request(
             "on_failure": previous.on_failure if retry.on_failure == "auto" else retry.on_failure,
         }
     )
+
+
+def build_reset_request(request: ChangeRequest, failed: Deployment, superseded: Collection[str]) -> ChangeRequest:
+    """Return the request of a failed deployment, for the commit that it had fetched.
+
+    Overrides in `superseded` were stored after the request, and are not repeated. Neither is `force`, which confirmed
+    the loss of what was unreachable at the time.
+    """
+    commit = failed.progress.commit if failed.progress else ""
+    return request.model_copy(
+        update={
+            "cause": "retry" if request.cause == "deploy" else request.cause,
+            "settings": {key: value for key, value in request.settings.items() if key not in superseded},
+            "secrets": {key: value for key, value in request.secrets.items() if key not in superseded},
+            "force": False,
+            **({"git": None, "fetch": False, "commit": commit} if commit else {}),
+        }
+    )
+
+
+def is_maintenance(change: Deployment) -> bool:
+    """Return whether the node made a change by itself, to keep the running revision available."""
+    return change.actor == SYSTEM_ACTOR and change.cause in ("heal", "recover", "migrate", "autoscale")

@@ -14,7 +14,7 @@ from temporalio.api.failure.v1 import Failure
 from temporalio.api.history.v1 import HistoryEvent
 from temporalio.client import WorkflowHistory
 
-from workers.temporal.auto_upgrade import WATCH_WORKFLOW_TYPES
+from activities.options import WATCH_WORKFLOW_TYPES
 
 HISTORY_DIR = Path(__file__).parent / "histories"
 # Host paths, as opposed to paths inside a container and placeholders.

@@ -220,6 +220,7 @@ class ReleaseHarness:
         return ActivityGroups(
             shared=[
                 records.begin_change,
+                records.plan_retry,
                 records.get_analyzed_commit,
                 records.finish_change,
                 planning.prepare_change,

@@ -22,10 +22,10 @@ from opentelemetry.trace.propagation.tracecontext import TraceContextTextMapProp
 from temporalio.client import Interceptor, OutboundInterceptor, StartWorkflowInput, WorkflowHandle
 from temporalio.contrib.opentelemetry import TracingInterceptor
 
+from activities.options import WATCH_WORKFLOW_TYPES
 from iarnet.config.telemetry import TelemetrySettings
 from iarnet.errors import IarnetError
 from iarnet.observability import tracing
-from workers.temporal.auto_upgrade import WATCH_WORKFLOW_TYPES
 
 _EXPORT_INTERVAL_MS = 1000
 _FLUSH_TIMEOUT_S = 2.0

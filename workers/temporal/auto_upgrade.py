@@ -5,15 +5,7 @@ import dataclasses
 from temporalio.common import VersioningBehavior
 from temporalio.worker import UnsandboxedWorkflowRunner, WorkflowInstance, WorkflowInstanceDetails
 
-WATCH_WORKFLOW_TYPES = (
-    "HealthWatch",
-    "ProviderWatch",
-    "CertificateWatch",
-    "Gossip",
-    "Lease",
-    "SwarmGroup",
-    "Rollout",
-)
+from activities.options import WATCH_WORKFLOW_TYPES
 
 
 class AutoUpgradeWorkflowRunner(UnsandboxedWorkflowRunner):

@@ -5,7 +5,7 @@ from collections.abc import Callable, Sequence
 from typing import Any
 
 from temporalio import workflow
-from temporalio.exceptions import ActivityError, is_cancelled_exception
+from temporalio.exceptions import ActivityError, ChildWorkflowError, is_cancelled_exception
 from temporalio.worker import (
     ExecuteWorkflowInput,
     Interceptor,
@@ -15,8 +15,7 @@ from temporalio.worker import (
 
 from activities.errors import failure_to_application_error, to_application_error, to_deployment_failure
 from iarnet.errors import InvalidInput
-from iarnet.models.backup_schedule import SCHEDULED_WORKFLOW
-from iarnet.models.job import SCHEDULED_JOB_WORKFLOW
+from workflows.runtime.resets import ResetInterceptor
 
 
 def single_input_workflow_init(init: Callable[..., None]) -> Callable[..., None]:
@@ -27,38 +26,32 @@ def single_input_workflow_init(init: Callable[..., None]) -> Callable[..., None]
 
     @functools.wraps(init)
     def checked(self: Any, *inputs: Any) -> None:
-        require_single_input(inputs)
+        _require_single_input(inputs)
         init(self, *inputs)
 
     return workflow.init(checked)
 
 
 class WorkflowFailureInterceptor(Interceptor):
-    """Re-raises an activity failure as the workflow's own, so that the list of runs shows the error code."""
+    """Re-raises the failure of a step as the workflow's own, so that the list of runs shows the error code."""
 
     def workflow_interceptor_class(self, input: WorkflowInterceptorClassInput) -> type[WorkflowInboundInterceptor]:
-        """Return the interceptor that checks the input count and maps failures."""
+        """Return the interceptor that checks the input count, handles resets and maps failures."""
         return _WorkflowInbound
 
 
-class _WorkflowInbound(WorkflowInboundInterceptor):
+class _WorkflowInbound(ResetInterceptor):
     async def execute_workflow(self, input: ExecuteWorkflowInput) -> Any:
-        if not is_scheduled_run(input):
-            require_single_input(input.args)
+        _require_single_input(input.args)
         try:
             return await super().execute_workflow(input)
-        except ActivityError as error:
+        except (ActivityError, ChildWorkflowError) as error:
             if is_cancelled_exception(error):
                 raise
             raise failure_to_application_error(to_deployment_failure(error)) from None
 
 
-def is_scheduled_run(input: ExecuteWorkflowInput) -> bool:
-    """Return whether a run has no input because a Temporal Schedule may start it; see decision 0190."""
-    return input.type.__name__ in (SCHEDULED_WORKFLOW, SCHEDULED_JOB_WORKFLOW) and not input.args
-
-
-def require_single_input(inputs: Sequence[Any]) -> None:
+def _require_single_input(inputs: Sequence[Any]) -> None:
     """Fail the run with `InvalidInput` unless it has exactly one input."""
     if len(inputs) != 1:
         raise to_application_error(

@@ -5,11 +5,11 @@ from typing import Any
 import pytest
 from temporalio.exceptions import ApplicationError
 
+from activities.options import WATCH_WORKFLOW_TYPES
 from iarnet.models.activity_io import OperationInput
 from iarnet.models.base import WorkflowRequest
 from iarnet.models.workflow_io import ChangeRequest
 from workers.payload_converter import StrictPayloadConverter
-from workers.temporal.auto_upgrade import WATCH_WORKFLOW_TYPES
 from workflows.registry import WORKFLOWS
 from workflows.scheduled_backup import ScheduledBackup
 from workflows.scheduled_job import ScheduledJob
