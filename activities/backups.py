@@ -24,7 +24,6 @@ from iarnet.models.backup import (
     PauseInput,
     SavePartInput,
 )
-from iarnet.models.backup_schedule import ScheduleTick
 from iarnet.models.backup_target import OpenTargetRequest
 from iarnet.monitoring.expected_events import ExpectEvents
 from iarnet.providers.base import Providers
@@ -78,15 +77,12 @@ class BackupActivities:
         return BackupResult(id=backup.id, app=backup.app, target=backup.target, size_bytes=backup.size_bytes)
 
     @activity.defn
-    async def claim_scheduled_backup(self, tick: ScheduleTick) -> BackupRequest | None:
-        """Return the request for the backup that is due, or None."""
-        holder = activity.info().workflow_run_id or ""
-        schedule = await self._store.backup_policies.claim_due_backup(tick.app, tick.started_at, holder)
-        if schedule is None:
-            return None
-        return BackupRequest(
-            app=tick.app, target=schedule.target, stop=schedule.stop, cause="schedule", due_at=schedule.last_due_at
-        )
+    async def plan_scheduled_backup(self, app: str) -> BackupRequest | None:
+        """Return the request that an application's schedule makes, or None if it has no enabled schedule."""
+        for schedule in await self._store.backup_policies.list_schedules(app=app):
+            if schedule.enabled:
+                return BackupRequest(app=app, target=schedule.target, stop=schedule.stop, cause="schedule")
+        return None
 
     @activity.defn
     async def report_missed_backup(self, missed: AppEvent) -> None:

@@ -4,7 +4,7 @@ from temporalio import activity
 
 from iarnet.errors import NotFound
 from iarnet.jobs.service import JobService
-from iarnet.models.job import JobTick
+from iarnet.models.job import ScheduledJobRequest
 
 
 class JobActivities:
@@ -14,10 +14,10 @@ class JobActivities:
         self._service = service
 
     @activity.defn
-    async def start_due_runs(self, tick: JobTick) -> list[str]:
+    async def start_due_runs(self, request: ScheduledJobRequest) -> list[str]:
         """Queue a run for each tick that is due according to the store, and return the IDs of their tasks."""
         try:
-            job = await self._service.get_job(tick.app, tick.name)
-            return [task.id for task in await self._service.start_due_runs(job, tick.started_at)]
+            job = await self._service.get_job(request.app, request.name)
+            return [task.id for task in await self._service.start_due_runs(job, activity.info().started_time)]
         except NotFound:  # its Temporal Schedule is about to be deleted
             return []

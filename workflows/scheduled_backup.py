@@ -12,11 +12,10 @@ from iarnet.errors import ChangeInProgress
 from iarnet.models.access import ACTOR_MEMO_KEY, SYSTEM_ACTOR
 from iarnet.models.app import AppEvent
 from iarnet.models.backup import BACKUP_WORKFLOW, BackupRequest
-from iarnet.models.backup_schedule import SCHEDULE_ID_PREFIX, ScheduleTick
+from iarnet.models.backup_schedule import ScheduledBackupRequest
 from iarnet.models.deployment import DeploymentFailure
 from workflows.runtime.cancellation import raise_if_cancelled
 from workflows.runtime.search_attributes import set_search_attributes
-from workflows.runtime.workflow_id import parse_workflow_id
 
 _LOCK_RETRY_INTERVAL = timedelta(seconds=30)
 _LOCK_ATTEMPTS = 100
@@ -24,19 +23,14 @@ _LOCK_ATTEMPTS = 100
 
 @workflow.defn
 class ScheduledBackup:
-    """Workflow that makes the backup which is due according to the store, and then applies the retention.
-
-    It has no input, and anyone who reaches Temporal can start it. All but one run per due time do nothing
-    (decision 0190).
-    """
+    """Workflow that makes a backup with the settings of its schedule, and then applies the retention."""
 
     @workflow.run
-    async def run(self) -> None:
-        """Back up the application that the workflow ID names, if that is due."""
-        (app,) = parse_workflow_id(SCHEDULE_ID_PREFIX, 1)
-        tick = ScheduleTick(app=app, started_at=workflow.info().workflow_start_time)
+    async def run(self, scheduled: ScheduledBackupRequest) -> None:
+        """Back up the application, unless its schedule has been disabled or deleted."""
+        app = scheduled.app
         request = await workflow.execute_local_activity_method(
-            BackupActivities.claim_scheduled_backup, tick, **LOCAL_ACTIVITY_OPTIONS
+            BackupActivities.plan_scheduled_backup, app, **LOCAL_ACTIVITY_OPTIONS
         )
         if request is None:
             return

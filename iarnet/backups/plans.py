@@ -53,7 +53,6 @@ async def build_backup(store: Store, request: BackupRequest, *, run_id: str, act
         resource=ResourceOrigin(type=resource.type, settings=resource.settings) if resource else None,
         target=target,
         cause=request.cause,
-        due_at=request.due_at,
         actor=actor,
         run_id=run_id,
         created_at=now,

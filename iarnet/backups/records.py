@@ -10,7 +10,7 @@ from iarnet.models.backup import Backup, Restore
 from iarnet.models.deployment import DeploymentFailure
 from iarnet.store.base import Store
 
-# Whoever reaches Temporal can complete an activity without running it, so success is judged from the store.
+# `temporal activity complete` ends an activity without running it, so success is judged from the store.
 _SKIPPED_STEP = DeploymentFailure(
     code=BackupError.__name__,
     message="A step was reported as complete, but did not run.",

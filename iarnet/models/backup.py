@@ -63,7 +63,6 @@ class Backup(Value):
     Attributes:
         resource: Set if `app` is a managed resource.
         cause: Retention deletes only the backups with the cause `schedule`.
-        due_at: For a scheduled backup, its due time. Each due time has at most one backup.
         planned_parts: The number of parts without which it cannot succeed.
         node: The node that wrote it.
         repository_id: The ID of the restic repository; empty before anything was written.
@@ -78,7 +77,6 @@ class Backup(Value):
     resource: ResourceOrigin | None = None
     target: TargetName
     cause: BackupCause = "manual"
-    due_at: Timestamp | None = None
     status: BackupStatus = "running"
     parts: tuple[BackupPart, ...] = ()
     planned_parts: int = 0
@@ -187,7 +185,6 @@ class BackupRequest(BackupOptions, WorkflowRequest):
     """Input of `BackupApp`."""
 
     cause: BackupCause = "manual"
-    due_at: Timestamp | None = None
 
 
 class BackupResult(Value):

@@ -7,7 +7,7 @@ from zlib import crc32
 from pydantic import Field
 
 from iarnet.models.backup_target import LOCAL_TARGET, TargetName
-from iarnet.models.base import STRICT_NUMBER, AppName, StrictBoolean, Timestamp, Value
+from iarnet.models.base import STRICT_NUMBER, AppName, StrictBoolean, Value, WorkflowRequest
 
 SCHEDULED_WORKFLOW = "ScheduledBackup"
 SCHEDULE_ID_PREFIX = "backup-schedule."
@@ -57,18 +57,16 @@ class ScheduleSettings(Value):
 
 
 class BackupSchedule(ScheduleSettings):
-    """An application's schedule. `last_due_at` is the due time of the latest backup that it has started."""
+    """An application's schedule."""
 
     app: AppName
     project: str
-    last_due_at: Timestamp | None = None
 
 
-class ScheduleTick(Value):
-    """A run of an application's Temporal Schedule, with the server's time of its start."""
+class ScheduledBackupRequest(WorkflowRequest):
+    """Input of `ScheduledBackup`."""
 
     app: AppName
-    started_at: Timestamp
 
 
 def build_nightly_schedule(app: str, project: str) -> BackupSchedule:

@@ -4,7 +4,7 @@ from typing import Annotated, Literal
 
 from pydantic import Field, StringConstraints
 
-from iarnet.models.base import AppName, ComponentName, Timestamp, Value
+from iarnet.models.base import AppName, ComponentName, Timestamp, Value, WorkflowRequest
 
 JOB_SCHEDULE_ID_PREFIX = "job-schedule."
 SCHEDULED_JOB_WORKFLOW = "ScheduledJob"
@@ -80,9 +80,8 @@ class JobState(Value):
     is_failing: bool = False
 
 
-class JobTick(Value):
-    """Input of the activity that starts the due runs of a schedule. `started_at` is the Temporal server's time."""
+class ScheduledJobRequest(WorkflowRequest):
+    """Input of `ScheduledJob`."""
 
     app: AppName
     name: JobName
-    started_at: Timestamp

@@ -1,7 +1,5 @@
 """SQL storage of backup targets and schedules."""
 
-from datetime import datetime
-
 from sqlalchemy import Connection, select
 
 from iarnet.errors import AlreadyExists, Conflict
@@ -15,7 +13,7 @@ from iarnet.store.statements import delete_rows, select_rows, upsert_row
 from iarnet.store.tables import backup_schedules, backup_targets, backups
 
 _TARGETS = select(backup_targets.c.target).order_by(backup_targets.c.project, backup_targets.c.name)
-_SCHEDULES = select(backup_schedules.c.schedule, backup_schedules.c.holder).order_by(backup_schedules.c.app)
+_SCHEDULES = select(backup_schedules.c.schedule).order_by(backup_schedules.c.app)
 _ANY_BACKUP = select(backups.c.id).limit(1)
 
 
@@ -83,9 +81,8 @@ class SqlBackupPolicyRepository:
                 return existing
             if schedule.enabled:
                 require_target(connection, schedule.project, schedule.target)
-            saved = schedule.model_copy(update={"last_due_at": existing.last_due_at if existing else None})
-            upsert_row(connection, backup_schedules, {"app": schedule.app}, {"schedule": saved})
-            return saved
+            upsert_row(connection, backup_schedules, {"app": schedule.app}, {"schedule": schedule})
+            return schedule
 
         return await self._database.write_serializable(work)
 
@@ -93,23 +90,6 @@ class SqlBackupPolicyRepository:
         """Read the schedules."""
         query = filter_by_app_project(_SCHEDULES, backup_schedules.c.app, projects)
         return await self._database.read(lambda connection: [*select_rows(connection, query, app=app).scalars()])
-
-    async def claim_due_backup(self, app: str, now: datetime, holder: str) -> BackupSchedule | None:
-        """Compare and advance `last_due_at` in one transaction."""
-
-        def work(connection: Connection) -> BackupSchedule | None:
-            row = select_rows(connection, _SCHEDULES, app=app).first()
-            if row is None or not row.schedule.enabled:
-                return None
-            schedule: BackupSchedule = row.schedule
-            due_at = schedule.get_due_time(now)
-            if schedule.last_due_at and due_at <= schedule.last_due_at:
-                return schedule if row.holder == holder else None
-            claimed = schedule.model_copy(update={"last_due_at": due_at})
-            upsert_row(connection, backup_schedules, {"app": app}, {"schedule": claimed, "holder": holder})
-            return claimed
-
-        return await self._database.write_serializable(work)
 
 
 def require_target(connection: Connection, project: str, name: str) -> None:

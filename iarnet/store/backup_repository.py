@@ -1,7 +1,6 @@
 """The interfaces of the storage of backups, restores, targets and schedules."""
 
 from collections.abc import Callable, Collection
-from datetime import datetime
 from typing import Protocol
 
 from iarnet.models.backup import Backup, BackupStatus, Restore, VolumeLocation
@@ -18,7 +17,6 @@ class BackupRepository(Protocol):
 
         Raises:
             NotFound: Its target does not exist.
-            Conflict: It has a due time that is not the latest claimed one, or that already has a backup.
         """
         ...
 
@@ -122,7 +120,7 @@ class BackupPolicyRepository(Protocol):
         ...
 
     async def save_schedule(self, schedule: BackupSchedule, *, replace: bool = True) -> BackupSchedule:
-        """Store a schedule, and return the stored one. An existing one keeps its `last_due_at`.
+        """Store a schedule, and return the stored one.
 
         Raises:
             NotFound: The application or the target does not exist.
@@ -131,8 +129,4 @@ class BackupPolicyRepository(Protocol):
 
     async def list_schedules(self, projects: ProjectFilter = None, *, app: str | None = None) -> list[BackupSchedule]:
         """Return the schedules, ordered by application."""
-        ...
-
-    async def claim_due_backup(self, app: str, now: datetime, holder: str) -> BackupSchedule | None:
-        """Return an enabled schedule if its latest due time is unclaimed, or is claimed by `holder`, and claim it."""
         ...

@@ -20,11 +20,10 @@ from iarnet.store.apps import read_app
 from iarnet.store.backup_policies import require_target
 from iarnet.store.database import Database
 from iarnet.store.statements import delete_rows, select_rows, upsert_row
-from iarnet.store.tables import apps, backup_schedules, backups, paused_instances, restores
+from iarnet.store.tables import apps, backups, paused_instances, restores
 
 _BACKUPS = select(backups.c.backup).order_by(backups.c.created_at.desc(), backups.c.id)
 _RESTORES = select(restores.c.restore).order_by(restores.c.created_at.desc(), restores.c.id)
-_SCHEDULES = select(backup_schedules.c.schedule)
 _EPOCH = select(apps.c.epoch).where(apps.c.name == paused_instances.c.app).scalar_subquery()
 _PAUSED = select(paused_instances.c.name).where(paused_instances.c.epoch == _EPOCH)
 
@@ -36,13 +35,11 @@ class SqlBackupRepository:
         self._database = database
 
     async def add(self, backup: Backup) -> Backup:
-        """Check the target and the due time, and insert the backup in one transaction."""
+        """Check the target and insert the backup in one transaction."""
 
         def work(connection: Connection) -> Backup:
             existing: Backup | None = select_rows(connection, _BACKUPS, id=backup.id).scalar()
             require_target(connection, backup.project, backup.target)
-            if backup.due_at and not existing:
-                _require_due(connection, backup)
             return existing or _write_backup(connection, backup)
 
         return await self._database.write_serializable(work)
@@ -160,15 +157,6 @@ def clear_incomplete(connection: Connection, app: str, volumes: Collection[Volum
         left = tuple(each for each in restore.incomplete_volumes if each not in volumes)
         if left != restore.incomplete_volumes:
             _write_restore(connection, restore.model_copy(update={"incomplete_volumes": left}))
-
-
-def _require_due(connection: Connection, backup: Backup) -> None:
-    """Refuse a copy of a scheduled request, with which a caller of Temporal could fill the retention."""
-    schedule = select_rows(connection, _SCHEDULES, app=backup.app).scalar()
-    others = select_rows(connection, _BACKUPS, app=backup.app).scalars().all()
-    if schedule is None or schedule.last_due_at != backup.due_at or any(b.due_at == backup.due_at for b in others):
-        hint = f"Make one with `iarnet backups create {backup.app}`."
-        raise Conflict(f"This scheduled backup of {backup.app} is no longer due.", where=backup.app, hint=hint)
 
 
 def _select_restores(projects: ProjectFilter) -> Select[Any]:

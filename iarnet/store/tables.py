@@ -384,7 +384,6 @@ backup_schedules = Table(
     metadata,
     Column("app", Text, ForeignKey("apps.name", ondelete="CASCADE"), primary_key=True),
     Column("schedule", JsonDocument(BackupSchedule), nullable=False),
-    Column("holder", Text),
 )
 
 autoscalers = Table(

@@ -1,6 +1,7 @@
 """Backups and restores on a node, with restic, Docker, PostgreSQL and an S3 server."""
 
 import asyncio
+import json
 import signal
 import subprocess
 from collections.abc import Iterator
@@ -74,9 +75,9 @@ def start_and_crash(node: NodeProcess, path: str, body: dict[str, Any], point: s
 
 
 def run_schedule(node: NodeProcess, app: str) -> int:
-    """Start a scheduled run without the node's key, as Temporal does when one is due. Return the exit code."""
-    command = ("--type", "ScheduledBackup", "--task-queue", "iarnet", "-w", f"backup-schedule.{app}.forged")
-    return node.temporal("workflow", "execute", *command, timeout_s=200).code
+    """Start a scheduled run, as Temporal does when one is due. Return the exit code."""
+    command = ("--type", "ScheduledBackup", "--task-queue", "iarnet", "-w", f"backup-schedule.{app}.run")
+    return node.temporal("workflow", "execute", *command, "--input", json.dumps({"app": app}), timeout_s=200).code
 
 
 def list_leftovers(node: NodeProcess, app: str) -> list[str]:
@@ -259,12 +260,7 @@ def test_schedule_backs_up_to_s3_and_applies_its_retention(
         trigger = ("schedule", "trigger", "--schedule-id", "backup-schedule.memo")
         until(lambda: running.temporal(*trigger).code == 0, "the Temporal Schedule exists")
         (first,) = until(list_good, "the first backup has succeeded", 200)
-        assert run_schedule(running, "memo") == 0
-        assert [each["id"] for each in list_backups(running, "memo")] == [first], "nothing else is due"
-
-        # A later time of day makes another backup due.
         assert schedule.json["at"] == "02:00"
-        running.ok("backups", "schedule", "memo", "--at", "02:01")
         assert run_schedule(running, "memo") == 0
         until(lambda: first not in [each["id"] for each in list_backups(running, "memo")], "it has expired", 200)
         (second,) = list_good()
@@ -283,7 +279,6 @@ def test_schedule_backs_up_to_s3_and_applies_its_retention(
     assert (list_good(), run_script(running, "memo", "cat /data/note")) == ([second], "kept")
 
     running.ok("stop", "memo")
-    running.ok("backups", "schedule", "memo", "--at", "02:02")
     assert run_schedule(running, "memo") != 0
     assert "missed: memo is stopped" in " ".join(running.ok("events", "memo").out.split())
     assert list_good() == [second]

@@ -209,10 +209,8 @@ def test_job_runs_once_per_tick_across_a_restart(node: NodeProcess) -> None:
     missed = datetime.now(UTC).replace(second=0, microsecond=0) + timedelta(minutes=1)
     until(lambda: datetime.now(UTC) > missed, "a tick has passed while the node is down", 90)
     node.up()
-    forged = ("--type", "ScheduledJob", "--task-queue", "iarnet", "-w", "job-schedule.reports.report.forged")
-    assert node.temporal("workflow", "execute", *forged).code == 0
-    malformed = node.temporal("workflow", "execute", *forged[:-1], "job-schedule.reports")
-    assert malformed.code != 0
+    extra = ("--type", "ScheduledJob", "--task-queue", "iarnet", "--input", '{"app": "reports", "name": "report"}')
+    assert node.temporal("workflow", "execute", *extra).code == 0
     until(lambda: missed in list_ticks(), "the missed tick has run", 120)
     node.ok("jobs", "pause", "reports", "report")
     until(lambda: all(run["finished_at"] for run in list_runs(node, "reports")), "all runs have finished")

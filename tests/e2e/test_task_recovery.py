@@ -66,7 +66,7 @@ def test_temporal_starts_and_cancels_a_task(node: NodeProcess) -> None:
 
     node.api("DELETE", "/api/v1/tasks/byhand").raise_for_status()
     assert node.temporal("workflow", "reset", *target, "--type", "FirstWorkflowTask", "--reason", "again").code == 0
-    assert node.temporal("workflow", "result", *target).code != 0
+    assert "ResetRefused" in node.temporal("workflow", "result", *target).out
     assert node.api("GET", "/api/v1/tasks/byhand").status_code == 404
 
 

@@ -350,12 +350,9 @@ async def record_backups(recorder: Recorder) -> None:
     await run("OpenBackupTarget-failed", "OpenBackupTarget", "backup-target.default.local", target)
     await asyncio.to_thread(running.ok, "backups", "targets", "add", "nas", str(running.directory / "nas"))
     await recorder.save_run("OpenBackupTarget-good", "backup-target.default.nas")
-    for case, at in (("good", "00:00"), ("failed", "00:01")):
-        settings = {"every_hours": 744, "at": at, "target": "nas"}
-        running.api("PUT", "/api/v1/backup-schedules/cellar", settings).raise_for_status()
-        command = ("--type", "ScheduledBackup", "--task-queue", "iarnet", "-w", "backup-schedule.cellar.run")
-        await asyncio.to_thread(running.temporal, "workflow", "execute", *command, timeout_s=200)
-        await recorder.save_run(f"ScheduledBackup-{case}", "backup-schedule.cellar.run")
+    running.api("PUT", "/api/v1/backup-schedules/cellar", {"every_hours": 744, "target": "nas"}).raise_for_status()
+    for case in ("good", "failed"):
+        await run(f"ScheduledBackup-{case}", "ScheduledBackup", "backup-schedule.cellar.run", app)
         shutil.rmtree(running.directory / "nas", ignore_errors=True)
     await recorder.save_run("BackupApp-failed", "change.cellar")
     shutil.rmtree(running.data / "backups")
@@ -378,9 +375,7 @@ async def record_jobs(recorder: Recorder) -> None:
     )
     runs = await asyncio.to_thread(until, lambda: running.temporal(*query).json, "a tick has started a run", 150)
     await recorder.save_run("ScheduledJob-good", runs[0]["execution"]["workflowId"])
-    command = ("--type", "ScheduledJob", "--task-queue", "iarnet", "-w", "job-schedule.barn")
-    await asyncio.to_thread(running.temporal, "workflow", "execute", *command)
-    await recorder.save_run("ScheduledJob-failed", "job-schedule.barn")
+    await recorder.run("ScheduledJob-failed", "ScheduledJob", "job-schedule.barn", {"app": "barn"})
     await asyncio.to_thread(running.ok, "delete", "barn", "--yes")
 
 

@@ -15,8 +15,6 @@ from iarnet.models.base import Value
 from tests.stores import new_store
 from tests.workflows.release_harness import ReleaseHarness, clock, wait_for_error
 from workflows.registry import WORKFLOWS
-from workflows.scheduled_backup import ScheduledBackup
-from workflows.scheduled_job import ScheduledJob
 
 OPTIONS = {name: value for name, value in vars(options).items() if name.isupper() and isinstance(value, dict)}
 
@@ -26,17 +24,7 @@ def test_cancelled_activity_is_awaited(name: str) -> None:
     assert OPTIONS[name]["cancellation_type"] is ActivityCancellationType.WAIT_CANCELLATION_COMPLETED
 
 
-@pytest.mark.parametrize("workflow", [ScheduledBackup, ScheduledJob])
-def test_scheduled_workflow_takes_no_input(workflow: Any) -> None:
-    """It is not authenticated, so whoever starts it must have nothing to choose (decision 0190)."""
-    assert list(inspect.signature(workflow.run).parameters) == ["self"]
-
-
-@pytest.mark.parametrize(
-    "workflow",
-    [each for each in WORKFLOWS if each not in (ScheduledBackup, ScheduledJob)],
-    ids=lambda workflow: workflow.__name__,
-)
+@pytest.mark.parametrize("workflow", WORKFLOWS, ids=lambda workflow: workflow.__name__)
 def test_workflow_takes_one_input_model(workflow: Any) -> None:
     """This lets an operator start any workflow manually with one JSON object."""
     parameters = list(inspect.signature(workflow.run).parameters.values())

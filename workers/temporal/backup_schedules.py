@@ -18,7 +18,12 @@ from temporalio.client import (
 from temporalio.service import RPCError, RPCStatusCode
 
 from activities.options import SHARED_TASK_QUEUE, WORKFLOW_TASK_TIMEOUT
-from iarnet.models.backup_schedule import SCHEDULE_ID_PREFIX, SCHEDULED_WORKFLOW, BackupSchedule
+from iarnet.models.backup_schedule import (
+    SCHEDULE_ID_PREFIX,
+    SCHEDULED_WORKFLOW,
+    BackupSchedule,
+    ScheduledBackupRequest,
+)
 
 _RPC_TIMEOUT = timedelta(seconds=10)
 
@@ -54,7 +59,11 @@ class TemporalBackupSchedules:
         id = f"{SCHEDULE_ID_PREFIX}{app}"
         schedule = Schedule(
             action=ScheduleActionStartWorkflow(
-                SCHEDULED_WORKFLOW, id=f"{id}.run", task_queue=SHARED_TASK_QUEUE, task_timeout=WORKFLOW_TASK_TIMEOUT
+                SCHEDULED_WORKFLOW,
+                ScheduledBackupRequest(app=app),
+                id=f"{id}.run",
+                task_queue=SHARED_TASK_QUEUE,
+                task_timeout=WORKFLOW_TASK_TIMEOUT,
             ),
             spec=ScheduleSpec(intervals=[interval]),
             # After an outage, only the latest of the missed backups is made.

@@ -20,7 +20,7 @@ from temporalio.service import RPCError, RPCStatusCode
 from activities.options import SHARED_TASK_QUEUE, WORKFLOW_TASK_TIMEOUT
 from iarnet.jobs.service import Job
 from iarnet.models.cron import list_calendars
-from iarnet.models.job import JOB_SCHEDULE_ID_PREFIX, SCHEDULED_JOB_WORKFLOW, JobSchedule
+from iarnet.models.job import JOB_SCHEDULE_ID_PREFIX, SCHEDULED_JOB_WORKFLOW, ScheduledJobRequest
 
 _RPC_TIMEOUT = timedelta(seconds=10)
 # The node makes up for older ticks by itself, and one workflow handles all that are due.
@@ -40,21 +40,26 @@ class TemporalJobSchedules:
 
     async def apply(self, jobs: Sequence[Job]) -> None:
         """Create, update and delete Temporal Schedules so that they match. Raises `RPCError`."""
-        wanted = {f"{JOB_SCHEDULE_ID_PREFIX}{job.app.name}.{job.schedule.name}": job.schedule for job in jobs}
+        wanted = {f"{JOB_SCHEDULE_ID_PREFIX}{job.app.name}.{job.schedule.name}": job for job in jobs}
         if self._applied is None:
             ids = [each.id async for each in await self._client.list_schedules(rpc_timeout=_RPC_TIMEOUT)]
             self._applied = {id: "" for id in ids if id.startswith(JOB_SCHEDULE_ID_PREFIX)}
         for id in self._applied.keys() - wanted.keys():
             await self._delete(id)
             del self._applied[id]
-        for id, schedule in wanted.items():
-            if self._applied.get(id) != schedule.timetable:
-                await self._write(id, schedule)
-                self._applied[id] = schedule.timetable
+        for id, job in wanted.items():
+            if self._applied.get(id) != job.schedule.timetable:
+                await self._write(id, job)
+                self._applied[id] = job.schedule.timetable
 
-    async def _write(self, id: str, declared: JobSchedule) -> None:
+    async def _write(self, id: str, job: Job) -> None:
+        declared, request = job.schedule, ScheduledJobRequest(app=job.app.name, name=job.schedule.name)
         action = ScheduleActionStartWorkflow(
-            SCHEDULED_JOB_WORKFLOW, id=f"{id}.run", task_queue=SHARED_TASK_QUEUE, task_timeout=WORKFLOW_TASK_TIMEOUT
+            SCHEDULED_JOB_WORKFLOW,
+            request,
+            id=f"{id}.run",
+            task_queue=SHARED_TASK_QUEUE,
+            task_timeout=WORKFLOW_TASK_TIMEOUT,
         )
         # Not a cron string: Temporal requires both day fields to match, and cron either of them.
         calendars = [

@@ -75,7 +75,7 @@ class NodeBackups:
         restores = RestoreActivities(store, restorer, catalog, clock)
         self.shared: Sequence[Any] = (
             *(backups.begin_backup, backups.finish_backup, backups.expire_backups),
-            *(backups.claim_scheduled_backup, backups.report_missed_backup),
+            *(backups.plan_scheduled_backup, backups.report_missed_backup),
             *(restores.begin_restore, restores.plan_restore, restores.begin_previous_backup, restores.finish_restore),
         )
         self.node_local: Sequence[Any] = (

@@ -84,18 +84,11 @@ async def test_target_in_use_cannot_be_deleted(store: Store) -> None:
     assert await policies.list_targets() == []
 
 
-async def test_each_due_time_is_granted_once(store: Store) -> None:
+async def test_default_schedule_does_not_replace_a_disabled_one(store: Store) -> None:
     policies, schedule = store.backup_policies, BackupSchedule(app="shop", project="default", at="00:00")
     await store.apps.create("shop", GIT)
-    await policies.save_schedule(schedule)
-    assert await policies.claim_due_backup("shop", MIDNIGHT, "first")
-    assert await policies.claim_due_backup("shop", MIDNIGHT, "first")
-    await policies.save_schedule(schedule)
-    assert not await policies.claim_due_backup("shop", MIDNIGHT + timedelta(hours=23), "second")
-    assert await policies.claim_due_backup("shop", MIDNIGHT + timedelta(hours=24), "third")
     await policies.save_schedule(schedule.model_copy(update={"enabled": False}))
     assert not (await policies.save_schedule(schedule, replace=False)).enabled
-    assert not await policies.claim_due_backup("shop", MIDNIGHT + timedelta(days=9), "fourth")
 
 
 async def test_pause_ends_with_the_next_change(store: Store) -> None:
@@ -147,22 +140,6 @@ async def test_restore_writes_nothing_after_a_newer_change(store: Store) -> None
     await store.deployments.begin(BeginChangeInput(app="shop", cause="deploy", workflow_id="change.shop", run_id="r"))
     with pytest.raises(Conflict, match="changed during the restore"):
         await store.backups.begin_overwrite(RESTORE.id, [VOLUME])
-
-
-async def test_copied_request_of_a_schedule_makes_no_backup(store: Store) -> None:
-    policies, tomorrow = store.backup_policies, MIDNIGHT + timedelta(days=1)
-    await store.apps.create("shop", GIT)
-    await policies.save_schedule(BackupSchedule(app="shop", project="default", at="00:00"))
-    await policies.claim_due_backup("shop", MIDNIGHT, "first")
-    first = await store.backups.add(build_backup(due_at=MIDNIGHT))
-    assert await store.backups.add(first) == first
-    with pytest.raises(Conflict, match="no longer due"):
-        await store.backups.add(build_backup(2, due_at=MIDNIGHT))
-    await policies.claim_due_backup("shop", tomorrow, "second")
-    await store.backups.delete(first.id)
-    with pytest.raises(Conflict, match="no longer due"):
-        await store.backups.add(build_backup(2, due_at=MIDNIGHT))
-    await store.backups.add(build_backup(2, due_at=tomorrow))
 
 
 async def test_skipped_steps_are_not_a_success(store: Store) -> None:

@@ -7,5 +7,6 @@ down_revision = "0147_from_0146"
 
 
 def upgrade() -> None:
-    """Drop `input_claims`."""
+    """Drop `input_claims`, and the claim that a scheduled backup made in place of an input."""
     op.drop_table("input_claims")
+    op.drop_column("backup_schedules", "holder")
