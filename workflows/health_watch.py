@@ -311,7 +311,7 @@ class HealthWatch:
                 RecoveryActivities.restart_instance,
                 target,
                 task_queue=await self._provider_queue(target.provider_id),
-                summary=f"restart {target.instance}: {target.reason}",
+                summary=f"{target.component}: restart {target.instance} ({target.reason})",
                 **RESTART_OPTIONS,
             )
         except FailureError as error:

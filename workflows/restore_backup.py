@@ -79,7 +79,7 @@ class RestoreBackup:
             raise_if_cancelled()
             stage = StageUnitInput(restore_id=plan.id, unit=unit)
             self._volumes += await self._steps.execute(
-                RestoreActivities.stage_restore, stage, f"verify {unit.component}"
+                RestoreActivities.stage_restore, stage, f"{unit.component}: verify"
             )
         raise_if_cancelled()
         if not self._request.verify_only:

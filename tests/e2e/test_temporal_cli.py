@@ -341,7 +341,7 @@ def test_summaries_and_details_describe_the_run(running: NodeProcess, repositori
 
     summaries = [_summary(event) for event in events(running, "change.story")]
     assert {"analyze source", "plan, place, reserve", "record: succeeded"} <= set(summaries), summaries
-    assert "deploy iarnet-story-web-r1-0 (new)" in summaries
+    assert "web: deploy iarnet-story-web-r1-0 (new)" in summaries
 
     replayed = running.ok("--json", "replay", "change.story")
     assert replayed.json["same"] is True

@@ -8,6 +8,7 @@ import asyncio
 import shutil
 import socket
 import tempfile
+from contextlib import suppress
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from functools import partial
@@ -38,6 +39,7 @@ from tests.e2e.temporal_client import connect_client
 from tests.peers import build_peer
 from tests.ports import find_free_address
 from tests.replay.histories import save_history
+from tests.resets import get_latest_run, list_reset_points, reset_run
 from workers.recovery.missing_workflows import is_workflow_running
 
 GOOD = "httpd -f -p 8080 -h /etc"
@@ -97,6 +99,14 @@ class Recorder:
             print(f"{name}: {error.cause}")
         await self.save_run(name, workflow_id, handle.result_run_id)
 
+    async def reset(self, name: str, workflow_id: str) -> None:
+        """Reset the latest run to its second workflow task."""
+        run = await get_latest_run(self.client, workflow_id)
+        run = await reset_run(self.client, run, (await list_reset_points(run))[1])
+        with suppress(WorkflowFailureError):
+            await run.result()
+        await self.save_run(name, workflow_id, run.run_id)
+
     async def save_run(self, name: str, workflow_id: str, run_id: str | None = None) -> None:
         handle = self.client.get_workflow_handle(workflow_id, run_id=run_id)
         save_history(name, await handle.fetch_history(), self.replacements)
@@ -155,6 +165,7 @@ async def record(recorder: Recorder) -> None:
     await run("DeployApp-cancelled", "DeployApp", "change.orchard", app, cancel_at="web")
     recorder.commit(BROKEN)
     await run("DeployApp-held", "DeployApp", "change.orchard", app)
+    await recorder.reset("DeployApp-reset", "change.orchard")
     recorder.commit(GOOD)
     await run("DeployApp-good", "DeployApp", "change.orchard", app | {"cause": "retry"})
     await run("SelectProviders-good", "SelectProviders", "select.orchard.2", app | {"reserve": True, "n": 2})
@@ -170,6 +181,7 @@ async def record(recorder: Recorder) -> None:
     await run("StopApp-failed", "StopApp", "change.nobody", {"app": "nobody"})
     await run("DeleteApp-failed", "DeleteApp", "change.nobody", {"app": "nobody"})
     await run("DeleteApp-good", "DeleteApp", "change.orchard", app | {"keep_data": False})
+    await recorder.reset("DeleteApp-reset", "change.orchard")
     await save_run("HealthWatch-good", "watch.orchard")
     await run("HealthWatch-failed", "HealthWatch", "watch.other", app)
     await save_run("ProviderWatch-good", "provider.local-docker")

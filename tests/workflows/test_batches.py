@@ -60,7 +60,7 @@ def _summary(event: HistoryEvent) -> str:
 
 
 def unbatched_instances(found: list[str], component: str) -> set[str]:
-    return {summary.split()[1] for summary in found if f"-{component}-" in summary}
+    return {summary.split()[2] for summary in found if f"-{component}-" in summary}
 
 
 async def test_deploys_in_dependency_order_and_reports_progress(harness: ReleaseHarness) -> None:
@@ -89,7 +89,7 @@ async def test_deploys_in_dependency_order_and_reports_progress(harness: Release
         await harness.end_watches("order")
     assert [name for name in started if name != "mail"] == ["db", "migrate", "api", *["web"] * MIN_BATCH_SIZE]
     found = await summaries(run)
-    assert f"deploy {MIN_BATCH_SIZE + 1} instances of api and 1 more" in found
+    assert f"api, web: deploy {MIN_BATCH_SIZE + 1} instances" in found
     assert (unbatched_instances(found, "web"), unbatched_instances(found, "migrate")) == (
         set(),
         {instance_name("order", "migrate", 1)},
@@ -113,10 +113,12 @@ async def test_permanent_failure_is_reported_once_and_rolled_back(harness: Relea
         error = await wait_for_error(run)
         await harness.end_watches("back")
     assert isinstance(error, ApplicationError)
-    assert (error.type, error.message.startswith("web: "), tries) == ("ProviderRefused", True, {broken: 1})
-    assert await failed_activities(run) == [
-        (f"deploy {MIN_BATCH_SIZE + 1} instances of api and 1 more", "ProviderRefused")
-    ]
+    assert (error.type, error.message.startswith("ProviderRefused: web: "), tries) == (
+        "ProviderRefused",
+        True,
+        {broken: 1},
+    )
+    assert await failed_activities(run) == [(f"api, web: deploy {MIN_BATCH_SIZE + 1} instances", "ProviderRefused")]
     assert password not in history_text(await run.fetch_history())
     assert (await harness.last_deployment("back")).status == "rolled-back"
     assert (await harness.instances("back")).keys() == all_instance_names("back", 1, MIN_BATCH_SIZE)
@@ -219,5 +221,5 @@ async def test_cancelled_stop_restores_removed_instances(harness: ReleaseHarness
         )
         assert isinstance(await wait_for_error(run), CancelledError)
         await harness.end_watches("regret")
-    assert any(summary.startswith(f"remove {MIN_BATCH_SIZE + 4} instances") for summary in await summaries(run))
+    assert any(summary.endswith(f": remove {MIN_BATCH_SIZE + 4} instances") for summary in await summaries(run))
     assert (await harness.instances("regret")).keys() == all_instance_names("regret", 1, MIN_BATCH_SIZE)

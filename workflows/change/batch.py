@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Sequence
 from contextlib import suppress
+from textwrap import shorten
 
 from temporalio import workflow
 from temporalio.exceptions import ActivityError
@@ -9,6 +10,9 @@ from temporalio.exceptions import ActivityError
 from activities.batch import BatchActivities
 from activities.options import BATCH_OPTIONS
 from iarnet.models.activity_io import BatchProgress, BatchStep, OperationBatch, OperationInput
+
+MAX_SUMMARY_LENGTH = 300
+"""The length of an activity's summary, in characters. Temporal's limit is 400 bytes."""
 
 
 async def run_operation_batch(
@@ -40,10 +44,9 @@ async def run_operation_batch(
 
 
 def _summarize(inputs: Sequence[OperationInput]) -> str:
-    operations = [each.operation for each in inputs if each.operation.instance]
-    if not operations:
-        return f"pull {len(inputs)} images"
+    operations = [each.operation for each in inputs]
+    instances = {operation.instance for operation in operations if operation.instance}
     verb = "remove" if operations[0].kind == "remove" else "deploy"
-    first, *others = dict.fromkeys(operation.component for operation in operations)
-    components = f"{first} and {len(others)} more" if others else first
-    return f"{verb} {len({operation.instance for operation in operations})} instances of {components}"
+    action = f"{verb} {len(instances)} instances" if instances else f"pull {len(operations)} images"
+    components = ", ".join(dict.fromkeys(operation.component for operation in operations))
+    return f"{shorten(components, MAX_SUMMARY_LENGTH, placeholder=' ...')}: {action}"

@@ -101,7 +101,9 @@ class DataSteps:
         problems = []
         for each in instances:
             options = with_rollback_deadline(RESTART_OPTIONS)
-            result = await self.execute(RecoveryActivities.restart_instance, each, f"start {each.component}", options)
+            result = await self.execute(
+                RecoveryActivities.restart_instance, each, f"{each.component}: start", options
+            )
             if result.outcome in ("failed", "gone"):
                 problems.append(f"{each.component} did not start again. {result.detail}")
         if problems:
@@ -118,8 +120,8 @@ class DataSteps:
 
     async def _save_part(self, part: SavePartInput) -> None:
         raise_if_cancelled()
-        subject = part.source.volume or f"a dump of {part.source.component}"
-        await self.execute(BackupActivities.save_backup_part, part, f"save {subject}")
+        summary = f"{part.source.component}: save {part.source.volume or 'a dump'}"
+        await self.execute(BackupActivities.save_backup_part, part, summary)
 
 
 async def capture_failure(work: Awaitable[object]) -> DeploymentFailure | None:

@@ -3,6 +3,7 @@
 import asyncio
 from collections.abc import Callable, Sequence
 from datetime import datetime
+from textwrap import shorten
 from typing import Any
 
 from temporalio import workflow
@@ -24,7 +25,7 @@ from iarnet.models.activity_io import BatchStep, BatchStepState, OperationInput
 from iarnet.models.deployment import ComponentPhase, OperationState
 from iarnet.models.instance import Instance
 from iarnet.models.plan import Operation, Plan
-from workflows.change.batch import run_operation_batch
+from workflows.change.batch import MAX_SUMMARY_LENGTH, run_operation_batch
 from workflows.runtime.activity_calls import execute_on_node
 
 PhaseCallback = Callable[[Operation, ComponentPhase], None]
@@ -224,6 +225,8 @@ def _final_phase(operation: Operation) -> ComponentPhase:
 
 
 def _summarize(operation: Operation) -> str:
-    target = operation.instance or operation.provider_id or operation.component
+    """Return the label of an operation in Temporal's timeline, which starts with its component."""
+    component = f"{operation.component}: " if operation.component else ""
+    target = operation.instance or (f"on {operation.provider_id}" if operation.provider_id else "image")
     reason = f" ({operation.reason})" if operation.reason else ""
-    return f"{operation.kind} {target}{reason}"
+    return shorten(f"{component}{operation.kind} {target}{reason}", MAX_SUMMARY_LENGTH, placeholder=" ...")

@@ -115,6 +115,7 @@ class ChangeSaga:
                 git=self._request.git,
                 request=trim_oversized_request(self._request),
             ),
+            summary="record: started",
             **LOCAL_ACTIVITY_OPTIONS,
         )
         self.tracker.set_deployment_id(deployment.id)
@@ -242,7 +243,10 @@ class ChangeSaga:
             commit = self._request.commit
         analyze_request = self._request.to_analyze_request(commit)
         if cached_commit := await workflow.execute_local_activity_method(
-            DeploymentRecordActivities.get_analyzed_commit, analyze_request, **LOCAL_ACTIVITY_OPTIONS
+            DeploymentRecordActivities.get_analyzed_commit,
+            analyze_request,
+            summary="look for a stored analysis",
+            **LOCAL_ACTIVITY_OPTIONS,
         ):
             return cached_commit
         self._enter_step("analyzing")
@@ -429,7 +433,10 @@ class ChangeSaga:
         if self._kind == "deploy":
             app = self._request.app
             await workflow.execute_local_activity_method(
-                WatchActivities.ensure_watch, args=[app, hold], **LOCAL_ACTIVITY_OPTIONS
+                WatchActivities.ensure_watch,
+                args=[app, hold],
+                summary="start the health watch",
+                **LOCAL_ACTIVITY_OPTIONS,
             )
         else:
             await self._signal_watch(hold)
@@ -457,7 +464,10 @@ class ChangeSaga:
     async def _signal_watch(self, hold: AutoRestartHold | None) -> None:
         app = self._request.app
         await workflow.execute_local_activity_method(
-            WatchActivities.signal_health_watch, args=[app, hold], **LOCAL_ACTIVITY_OPTIONS
+            WatchActivities.signal_health_watch,
+            args=[app, hold],
+            summary="notify the health watch",
+            **LOCAL_ACTIVITY_OPTIONS,
         )
 
     async def _delete_source(self, deployment: Deployment) -> None:

@@ -16,6 +16,7 @@ from activities.options import DEPLOY_OPTIONS, with_rollback_deadline
 from iarnet.errors import GatewayUnavailable, ProviderError, ProviderUnavailable, StoreUnavailable
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 
+CALL = ExecuteActivityInput(fn=print, args=(), executor=None, headers={})
 ERROR_LIMIT = 6
 """Number of errors, the last of which is final."""
 
@@ -52,7 +53,7 @@ def interceptor(activity: ActivityInboundInterceptor) -> ActivityInboundIntercep
 
 async def is_final(intercepted: ActivityInboundInterceptor, attempt: int, attempts: int = 30) -> bool:
     with pytest.raises(ApplicationError) as raised:
-        await environment(attempt, attempts).run(intercepted.execute_activity, None)
+        await environment(attempt, attempts).run(intercepted.execute_activity, CALL)
     return raised.value.non_retryable
 
 
@@ -85,7 +86,7 @@ async def test_success_resets_error_count() -> None:
     intercepted = interceptor(activity)
     assert [await is_final(intercepted, n) for n in range(1, ERROR_LIMIT)] == [False] * (ERROR_LIMIT - 1)
     activity.fixed = True
-    await environment(ERROR_LIMIT).run(intercepted.execute_activity, None)
+    await environment(ERROR_LIMIT).run(intercepted.execute_activity, CALL)
     activity.fixed = False
     assert not await is_final(intercepted, attempt=1)
 
@@ -101,6 +102,6 @@ async def test_retries_until_deadline_leaves_no_time_for_full_attempt(
     for passed_s in (0, 200, 299, 300):
         monkeypatch.setattr(time, "monotonic", lambda passed_s=passed_s: now + passed_s)
         with pytest.raises(ApplicationError) as raised:
-            await env.run(intercepted.execute_activity, None)
+            await env.run(intercepted.execute_activity, CALL)
         last.append(raised.value.non_retryable)
     assert last == [False, False, False, True]
