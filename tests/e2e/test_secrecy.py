@@ -10,17 +10,35 @@ from urllib.parse import quote
 import docker
 import pytest
 
+from iarnet.secrets.encrypted_store import EncryptedSecretStore
+from iarnet.store.factory import open_store
+from tests.backups import require_restic
 from tests.contract.docker_engine import IMAGE
 from tests.e2e.busybox import render_manifest, worker
 from tests.e2e.command_line import CommandResult
-from tests.e2e.harness import NodeProcess, until
+from tests.e2e.harness import NodeProcess, run_node, until
 from tests.e2e.repository import Repository, repository
+from tests.e2e.temporal_client import connect_client
+from tests.ports import find_free_port
+from workers.node import utc_now
 
 pytestmark = [pytest.mark.e2e, pytest.mark.docker]
 
 USER_SECRET = "given-by-a-person-9c41f7"
 PRINT_SECRETS = "echo generated $MADE given $GIVEN wrapped $WRAPPED"
 SECRETS = "{MADE: web/made, WRAPPED: web/made, GIVEN: }"
+LEAKY_COMPOSE = """
+services:
+  web:
+    build: {context: ., args: {ARGUMENT: "${CANARY}"}}
+    command: [sh, -c, 'echo $$(env) $$(cat /run/secrets/file); test -z "$$FAIL" && exec httpd -f -p 8080']
+    init: true
+    ports: ["8080"]
+    environment: {WRAPPED: "https://user:${CANARY}@example.org", PLAIN: not-a-secret-4e1b}
+    secrets: [file]
+secrets:
+  file: {environment: CANARY}
+"""
 
 
 def print_secrets_then(then: str) -> str:
@@ -129,6 +147,54 @@ def test_no_secret_is_anywhere_but_in_its_container(
     engine_says = {"labels": inspected["Config"]["Labels"], "arguments": inspected["Args"], "image": image}
     clear = {place: str(said).encode() for place, said in (engine_says | {"history": history}).items()}
     assert find_secrets(clear, values) == []
+
+
+async def read_stored_secrets(node: NodeProcess) -> dict[str, str]:
+    """Return the name of each stored secret by its value. A multiline value is represented by its longest line."""
+    store = await open_store(f"sqlite:///{node.data / 'iarnet.db'}", utc_now)
+    secrets = EncryptedSecretStore.open(store.secrets, node.data / "secrets.key")
+    found = {max((await secrets.get(name)).splitlines(), key=len): name for name in await secrets.names()}
+    await store.aclose()
+    return found
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(900)
+async def test_no_history_holds_a_credential(tmp_path: Path, docker_url: str) -> None:
+    require_restic()
+    dockerfile = f"FROM {IMAGE}\nARG ARGUMENT\nRUN echo $ARGUMENT\n"
+    source = repository(tmp_path / "leaky", compose_DOT_yaml=LEAKY_COMPOSE, Dockerfile=dockerfile)
+    (tmp_path / "secrets.env").write_text("CANARY=variable-canary-77d0a2\n")
+    ports = {f"IARNET_GATEWAY__{name}_PORT": str(find_free_port()) for name in ("HTTP", "HTTPS")}
+    with run_node(tmp_path / "node", docker_url, kind=NodeProcess, **ports) as node:
+        node.api("PUT", "/api/v1/secrets/given", {"value": USER_SECRET}).raise_for_status()
+        node.ok("deploy", source.url, "--secret-env-file", str(tmp_path / "secrets.env"))
+        node.ok("domains", "add", "leaky.localhost", "leaky", "web")
+        node.ok("push", "enable", "leaky")
+        node.ok("resources", "create", "redis", "cache")
+        node.ok("resources", "bind", "cache", "leaky")
+        secrets = await read_stored_secrets(node)
+        node.ok("resources", "rotate", "cache", "--yes")
+        node.ok("backups", "targets", "add", "nas", str(tmp_path / "nas"))
+        backup = node.ok("--json", "backups", "create", "cache", "--target", "nas").json["id"]
+        node.ok("backups", "restore", backup, "--yes")
+        assert node.cli("run", "--secret", "GIVEN=given", IMAGE, "sh", "-c", "env; exit 7").code == 7
+        assert "user:***@" in node.cli("deploy", "leaky", "--set", "web.env.FAIL=1").err
+        source.replace("Dockerfile", "$ARGUMENT", "$ARGUMENT && false").commit()
+        assert "BuildFailed" in node.cli("deploy", "leaky").err
+        assert "InvalidUrl" in node.cli("deploy", f"https://user:{USER_SECRET}@localhost:1/private").err
+        assert node.cli("deploy", "https://localhost:1/private", "--credential", "given").code != 0
+
+        secrets |= await read_stored_secrets(node) | {node.token: "API token"}
+        histories = {
+            f"{history.workflow_id}/{history.run_id}": b"".join(each.SerializeToString() for each in history.events)
+            async for history in (await connect_client(node)).list_workflows().map_histories()
+        }
+    kinds = {name.partition(".")[0] for name in histories}
+    assert kinds >= {"change", "watch", "provider", "bind", "rotate", "task", "certificate", "backup-target"}
+    assert find_secrets(histories, ["not-a-secret-4e1b"]), "histories are readable"
+    assert "variable-canary-77d0a2" in secrets
+    assert [(name, run) for value, name in secrets.items() for run in find_secrets(histories, [value])] == []
 
 
 @pytest.mark.slow
