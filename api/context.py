@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING
 from temporalio.client import Client
 
 from api.rate_limits import RateLimiter
+from api.temporal_health import TemporalHealth
 from api.views.measurement_cache import MeasurementCache
 from iarnet.alerts.sender import NotificationSender
 from iarnet.analysis_service.base import ManifestAnalyzer
@@ -117,6 +118,7 @@ class ApiContext:
     authority: Callable[[], Awaitable[str]] | None = None
     temporal_ui: str = ""
     task_queue: str = "iarnet"
+    check_temporal_database: Callable[[], None] | None = None
     allowed_hosts: tuple[str, ...] = ()
     shared_git_directory: Path | None = None
     network_pool: str = "10.210.0.0/16"
@@ -136,6 +138,11 @@ class ApiContext:
     def services(self) -> ServiceRegistry:
         """The service registry. Unless `service_registry` is set, it has no gateway."""
         return self.service_registry or ServiceRegistry(self.store, self.clock)
+
+    @cached_property
+    def temporal_health(self) -> TemporalHealth:
+        """The check of whether workflows can start."""
+        return TemporalHealth(self.temporal, self.check_temporal_database)
 
     @cached_property
     def alert_sender(self) -> NotificationSender:

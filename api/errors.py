@@ -51,6 +51,7 @@ _UNAVAILABLE_STATUSES = {
     RPCStatusCode.UNAUTHENTICATED,
     RPCStatusCode.PERMISSION_DENIED,
 }
+_BROKEN_STATUSES = {RPCStatusCode.INTERNAL, RPCStatusCode.DATA_LOSS, RPCStatusCode.UNKNOWN}
 
 _NO_NAMESPACE = re.compile(r"Namespace \S+ is not found")
 
@@ -237,6 +238,9 @@ def _from_rpc_error(error: RPCError) -> IarnetError:
     if "search attribute" in error.message.lower():
         hint = "Register the IarnetApp, IarnetCause and IarnetNode search attributes (type Keyword) in the namespace."
         return PrerequisiteMissing(f"Temporal rejected the request: {error.message}", where="temporal", hint=hint)
+    if error.status in _BROKEN_STATUSES or error.message.startswith("Namespace has invalid state"):
+        hint = "Run `iarnet doctor` on the node's machine."
+        return PrerequisiteMissing(f"Temporal cannot run workflows: {error.message}", where="temporal", hint=hint)
     return log_internal_error(error)
 
 

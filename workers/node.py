@@ -109,6 +109,7 @@ from workers.recovery.missing_workflows import (
 )
 from workers.recovery.stale_activities import StaleActivityRecovery, new_worker_identity
 from workers.temporal import client, log_forwarding, replay, versioning
+from workers.temporal.database import check_database
 from workers.temporal.version_unpinning import run_version_unpin_loop
 from workers.wiring import analysis
 from workers.wiring.alerts import run_alerts
@@ -934,4 +935,5 @@ def _create_api_context(
         host=HostMonitor(settings.resources, settings.data_dir),
         log=adapters.log,
         auth=settings.auth,
+        check_temporal_database=None if settings.temporal.address else partial(check_database, settings.data_dir),
     )

@@ -1,6 +1,5 @@
 """Health check route. It needs no token, so it reveals nothing but the status."""
 
-from datetime import timedelta
 from typing import Literal
 
 from fastapi import APIRouter, Response
@@ -30,10 +29,10 @@ class NodeHealth(Value):
     dependencies=[PUBLIC],
 )
 async def get_health(context: ContextDep, response: Response) -> NodeHealth:
-    """Check the store and Temporal. No token is required."""
+    """Check the store and Temporal, which is `unreachable` whenever workflows cannot start. No token is required."""
     checks: dict[str, DependencyStatus] = {
         "store": await _check_store(context),
-        "temporal": await _check_temporal(context),
+        "temporal": "ok" if await context.temporal_health.can_start_workflows() else "unreachable",
     }
     healthy = all(check == "ok" for check in checks.values())
     response.status_code = 200 if healthy else 503
@@ -46,11 +45,3 @@ async def _check_store(context: ContextDep) -> DependencyStatus:
     except Exception:
         return "unreachable"
     return "ok"
-
-
-async def _check_temporal(context: ContextDep) -> DependencyStatus:
-    try:
-        healthy = await context.temporal.service_client.check_health(timeout=timedelta(seconds=3))
-    except Exception:
-        return "unreachable"
-    return "ok" if healthy else "unreachable"

@@ -66,6 +66,7 @@ from iarnet.cli.commands import (
     task_templates,
     tasks,
     temporal,
+    temporal_rebuild,
     tokens,
     top,
     traffic,
@@ -457,7 +458,10 @@ COMMANDS: dict[str, Command] = {
             "create": OptionsFirst(claims.create_claim),
         },
     ),
-    "temporal": Group("Use Temporal's own tools with this node.", {"setup": temporal.set_up_temporal}),
+    "temporal": Group(
+        "Use Temporal's own tools with this node.",
+        {"setup": temporal.set_up_temporal, "rebuild": temporal_rebuild.rebuild_temporal},
+    ),
     "node": Group(
         "Inspect, back up and restore the node.",
         {

@@ -159,6 +159,7 @@ def test_documented_docker_run_deploys_an_application(
         until(lambda: fetch(f"{api}/api/health"), "the API answers on its published port", WAIT_S)
         assert httpx.get(f"{api}/api/v1/apps", trust_env=False).status_code == 401
         assert_serves_console(api)
+        assert '"loopback"' in docker("exec", node_name, "cat", "/var/lib/iarnet/temporal/temporal.json")
         cli("deploy", "file:///workspaces/from-image")
         url = find_url(cli, "from-image")
         assert fetch(url) == "back\n"
@@ -174,6 +175,28 @@ def test_documented_docker_run_deploys_an_application(
         assert not fetch(url)
     finally:
         docker("rm", "--force", "--volumes", node_name)
+
+
+@pytest.mark.parametrize(
+    ("option", "reason"),
+    [("--network=host", "a host's network"), ("--env=IARNET_TASKS__PROCESS__ENABLED=true", "process tasks")],
+)
+def test_image_refuses_to_share_temporals_loopback(image: str, docker_url: str, option: str, reason: str) -> None:
+    command = [
+        "docker",
+        "--host",
+        docker_url,
+        "run",
+        "--rm",
+        option,
+        "--entrypoint=timeout",
+        image,
+        "90",
+        "iarnet",
+        "up",
+    ]
+    output = " ".join(subprocess.run(command, capture_output=True, text=True, check=False).stderr.split())
+    assert ("cannot be isolated" in output, reason in output) == (True, True), output
 
 
 def test_compose_file_honors_the_log_level(image: str, docker_url: str, node_name: str, tmp_path: Path) -> None:

@@ -166,6 +166,7 @@ def test_no_provider_at_all(tmp_path: Path, repositories: Path, docker_url: str)
         assert find_leaks(bare, "bare") == []
         assert bare.down() == 0
         shutil.rmtree(bare.data / "temporal")  # its database may be lost while no change runs
+        bare.ok("temporal", "rebuild")
         bare.extra["IARNET_DOCKER__HOST"] = docker_url
         bare.up()
         bare.ok("deploy", "bare")

@@ -9,6 +9,7 @@ from functools import partial
 from pathlib import Path
 
 from google.protobuf.duration_pb2 import Duration
+from temporalio.api.enums.v1 import NamespaceState
 from temporalio.api.namespace.v1 import NamespaceConfig
 from temporalio.api.workflowservice.v1 import (
     DescribeNamespaceRequest,
@@ -24,6 +25,7 @@ from iarnet.errors import InvalidConfig, PrerequisiteMissing
 from workers.payload_converter import DATA_CONVERTER
 from workers.temporal import embedded_server, search_attributes
 from workers.temporal.connection_errors import to_connection_error
+from workers.temporal.database import REBUILD_HINT
 
 _RETENTION = timedelta(days=30)
 _CONNECT_TIMEOUT_S = 10.0
@@ -50,6 +52,7 @@ async def connect_temporal(
 
     Raises:
         PrerequisiteMissing: The server is unreachable, or lacks something that this node may not create.
+        InvalidConfig: The namespace is deprecated or deleted.
     """
     connect = partial(_connect, settings.temporal, identity, interceptors)
     if settings.temporal.address:
@@ -60,6 +63,9 @@ async def connect_temporal(
     try:
         with embedded_server.open_temporal_sockets(settings.data_dir) as sockets:
             yield await _connect_with_retries(partial(connect, embedded_server.PROXIED_ADDRESS, sockets))
+    except RPCError as error:
+        message, hint = f"The embedded Temporal server failed: {error.message}", f"If this persists: {REBUILD_HINT}"
+        raise PrerequisiteMissing(message, where=str(settings.data_dir / "temporal"), hint=hint) from error
     finally:
         supervisor.cancel()
         await asyncio.wait([supervisor])
@@ -96,7 +102,7 @@ async def _connect(
                 api_key=_read_file("api_key_file", temporal.api_key_file).decode().strip() or None,
                 http_connect_proxy_config=sockets.proxy if sockets else None,
             )
-            await _ensure_namespace(client)
+            await _ensure_namespace(client, is_embedded=bool(sockets))
         await _ensure_attributes(client)
     except (RPCError, RuntimeError, ValueError, TimeoutError) as error:
         raise to_connection_error(str(sockets.grpc) if sockets else address, error) from error
@@ -142,7 +148,7 @@ async def _ensure_attributes(client: Client) -> None:
         await asyncio.sleep(0.2)
 
 
-async def _ensure_namespace(client: Client) -> None:
+async def _ensure_namespace(client: Client, *, is_embedded: bool) -> None:
     """Create the namespace or raise its retention to 30 days. Without permission, the retention stays."""
     retention = Duration()
     retention.FromTimedelta(_RETENTION)
@@ -158,6 +164,12 @@ async def _ensure_namespace(client: Client) -> None:
             )
         )
         return
+    if found.namespace_info.state != NamespaceState.NAMESPACE_STATE_REGISTERED:
+        raise InvalidConfig(
+            f"Temporal's namespace {client.namespace} is deprecated or deleted, so no workflow can start.",
+            where="temporal.namespace",
+            hint=REBUILD_HINT if is_embedded else "Choose a new name. The node rebuilds its workflows there.",
+        )
     current_retention = found.config.workflow_execution_retention_ttl.ToTimedelta()
     if current_retention < _RETENTION:
         try:

@@ -24,6 +24,7 @@ from iarnet.config.settings import Settings
 from iarnet.errors import IarnetError, InvalidConfig, PrerequisiteMissing
 from iarnet.runtime import fault_injection
 from iarnet.runtime.process_lookup import wait_for_process_exit
+from workers.temporal.database import REBUILD_HINT, check_database, mark_database_created
 from workers.temporal.isolation import EXPOSURE, choose_isolation, launch_server, parse_isolation
 from workers.temporal.launcher import GRPC_SOCKET, LOG_FILE, UI_SOCKET
 from workers.temporal.search_attributes import SEARCH_ATTRIBUTE_TYPES
@@ -51,6 +52,7 @@ _READY_TIMEOUT_S = 30.0
 _STOP_TIMEOUT_S = 10.0
 _PORT_RACE_RETRIES = 2
 _MAX_SOCKET_PATH_BYTES = 103  # on macOS; Linux allows 107
+_MAX_SCAN_BYTES = 128 << 20  # a larger database would delay the start; `iarnet doctor` scans any
 _LAST_LINES = 10
 _TAIL_CHARACTERS = 20_000
 _POLL_INTERVAL_S = 1.0
@@ -104,12 +106,14 @@ async def start_temporal_server(settings: Settings) -> EmbeddedTemporalServer:
     """Adopt the server that is running on the data directory, or start one.
 
     Raises:
-        PrerequisiteMissing: The binary is missing, or the server cannot be isolated or fails to start.
+        PrerequisiteMissing: The binary or the database is unusable, or the server cannot be isolated or started.
     """
     directory = _get_directory(settings.data_dir)
     directory.mkdir(mode=0o700, parents=True, exist_ok=True)
     directory.chmod(0o700)
+    check_database(settings.data_dir)
     server = await _adopt(settings) or await _launch(settings)
+    mark_database_created(settings.data_dir)
     if server.isolation == "none":
         log.warning(f"embedded Temporal is not isolated: {EXPOSURE}", hint="Remove the setting temporal.isolated.")
     record = {"pid": server.process.pid, "created": server.process.create_time(), "isolation": server.isolation}
@@ -152,16 +156,17 @@ async def stop_temporal_server(data_dir: Path) -> None:
 
 
 def find_temporal_processes(data_dir: Path) -> list[psutil.Process]:
-    """Return this user's server and relay on a data directory, also if they run in a container.
+    """Return the server and relay that this user or its owner runs on a data directory, also in a container.
 
     No record is needed, because a node may crash before it has written one.
     """
     directory, found = _get_directory(data_dir), []
+    users = {os.geteuid(), data_dir.stat().st_uid} if os.path.exists(data_dir) else {os.geteuid()}
     databases = {str(each / "temporal.db") for each in (directory, data_dir / "temporal")}
     for pid in psutil.pids():
         with suppress(psutil.Error):
             argv = (process := psutil.Process(pid)).cmdline()
-            is_server = "start-dev" in argv and os.geteuid() == process.uids().effective
+            is_server = "start-dev" in argv and process.uids().effective in users
             # The working directory identifies a server whose data directory has been moved.
             if is_server and (databases.intersection(argv) or process.cwd() == str(directory)):
                 found.append(process)
@@ -231,6 +236,7 @@ async def _launch(settings: Settings, retries: int = _PORT_RACE_RETRIES) -> Embe
         *(part for value in DYNAMIC_CONFIG for part in ("--dynamic-config-value", value)),
         *(part for name, kind in SEARCH_ATTRIBUTE_TYPES.items() for part in ("--search-attribute", f"{name}={kind}")),
     ]
+    await asyncio.to_thread(check_database, settings.data_dir, max_scan_bytes=_MAX_SCAN_BYTES)
     pid = await launch_server(settings, await choose_isolation(settings), directory, command)
     fault_injection.crash_if_fault_armed("temporal.started")
     try:
@@ -279,7 +285,10 @@ def _is_alive(process: psutil.Process) -> bool:
 def _start_error(problem: str, log: Path) -> PrerequisiteMissing:
     last = tuple(_tail(log).splitlines()[-_LAST_LINES:])
     return PrerequisiteMissing(
-        f"The embedded Temporal server {problem}.", where=str(log), hint=f"See {log}.", log=last
+        f"The embedded Temporal server {problem}.",
+        where=str(log),
+        hint=f"See {log}. If its database is damaged: {REBUILD_HINT}",
+        log=last,
     )
 
 

@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from iarnet.services.gateway import ServiceGateway
 
 _POSTGRESQL_PORT = 5432
-# The processes besides the node's own whose ports are no endpoints: Temporal's internal ports are chosen at random.
+# The processes besides the node's own whose ports are no endpoints. In a container, Temporal shares its network.
 _PROCESS_FILES = ("temporal/temporal.json", "services/process.json", "relay/process.json")
 
 

@@ -51,7 +51,7 @@ def back_up_node(
     import asyncio
 
     session = get_session(ctx)
-    loaded = _load_local_settings(session)
+    loaded = load_local_settings(session)
     data_dir = loaded.settings.data_dir.resolve()
     if not data_dir.is_dir():
         raise NotFound(f"There is no node in {data_dir}.", where="--data-dir", hint="Name the node's data directory.")
@@ -75,7 +75,7 @@ def list_node_backups(ctx: typer.Context, repository: _RepositoryArgument, key_f
 
     session = get_session(ctx)
     with _create_work_dir(None) as work_dir:
-        source = _describe_repository(session, _load_local_settings(session).settings, repository, key_file, work_dir)
+        source = _describe_repository(session, load_local_settings(session).settings, repository, key_file, work_dir)
         backups = asyncio.run(list_backups(source))
     if session.output.json or not backups:
         return session.output.print_result({"backups": backups}, "No backups.")
@@ -100,8 +100,8 @@ def restore_node(
     from workers.recovery.restored_directory import require_empty_directory
 
     session = get_session(ctx)
-    settings, output = _load_local_settings(session).settings, session.output
-    with _report_file_errors():
+    settings, output = load_local_settings(session).settings, session.output
+    with report_file_errors():
         require_empty_directory(settings.data_dir)
         with lock_data_directory(settings.data_dir), _create_work_dir(settings.data_dir) as work_dir:
             source = _describe_repository(session, settings, repository, key_file, work_dir)
@@ -149,7 +149,8 @@ async def _restore(settings: Settings, repository: "ResticRepository", id: str) 
     return backup, is_store_restored
 
 
-def _load_local_settings(session: CliSession) -> LoadedSettings:
+def load_local_settings(session: CliSession) -> LoadedSettings:
+    """Load the settings of the node on this machine. Raises `InvalidInput` if another node is selected."""
     if session.server or session.context:
         hint = "Run it on the node's machine, and select the node with --data-dir or --config."
         raise InvalidInput("This command does not work through a node's API.", where="--server", hint=hint)
@@ -194,12 +195,13 @@ def _create_work_dir(parent: Path | None) -> Iterator[Path]:
 
     from workers.recovery.restored_directory import WORK_DIR_PREFIX
 
-    with _report_file_errors(), TemporaryDirectory(prefix=WORK_DIR_PREFIX, dir=parent) as directory:
+    with report_file_errors(), TemporaryDirectory(prefix=WORK_DIR_PREFIX, dir=parent) as directory:
         yield Path(directory)
 
 
 @contextmanager
-def _report_file_errors() -> Iterator[None]:
+def report_file_errors() -> Iterator[None]:
+    """Turn an `OSError` into an error with a next step."""
     try:
         yield
     except OSError as error:

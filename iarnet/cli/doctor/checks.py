@@ -25,6 +25,7 @@ from iarnet.cli.doctor.kubernetes import check_cluster, check_mode
 from iarnet.cli.doctor.ports import check_ports
 from iarnet.cli.doctor.processes import check_processes
 from iarnet.cli.doctor.result import CHECK_TIMEOUT_S, DoctorCheckContext, DoctorCheckResult
+from iarnet.cli.doctor.temporal import check_temporal_isolation, check_workflows
 from iarnet.cli.doctor.virtual_machines import check_virtual_machines
 from iarnet.config.sections import parse_address
 from iarnet.config.sources import mask_secrets
@@ -44,6 +45,8 @@ def run_doctor_checks(machine: DoctorCheckContext) -> Iterator[DoctorCheckResult
     yield _check_ssh(machine)
     yield _check_restic(machine)
     yield _check_temporal(machine)
+    yield from check_temporal_isolation(machine)
+    yield from check_workflows(machine)
     yield from _check_envoy(machine)
     yield from _check_analyzer(machine)
     yield from check_docker(machine)

@@ -174,7 +174,7 @@ class ProcessProvider(HostProvider):
             return launch.model_copy(update={"env": env, "cwd": paths["work"]})
         mounts = [*sandbox.list_system_mounts(self._options.read_only_paths), *own]
         self._require_program(command[0], env["PATH"], paths["work"], mounts)
-        # The machine's network includes its loopback interface, where Temporal listens without authentication.
+        # The machine's network includes its loopback interface, whose servers expect only local users.
         has_network = self._options.has_network and not self._is_borrowed
         private_paths = (*self._options.private_paths, self._directory, files.parent)
         options = sandbox.build_sandbox_options(mounts, private_paths, has_network=has_network)

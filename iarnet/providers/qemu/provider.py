@@ -165,7 +165,7 @@ class QemuProvider(HostProvider):
 
     @property
     def _has_outbound_network(self) -> bool:
-        # It includes the machine's loopback interface, where Temporal listens without authentication.
+        # It includes the machine's loopback interface, whose servers expect only local users.
         return self._options.has_outbound_network and not self._is_borrowed
 
     def _refuse_for_member(self, action: str, where: str, *, applies: bool) -> None:
