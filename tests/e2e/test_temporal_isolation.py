@@ -132,9 +132,9 @@ def intrude(node: RestrictedNode) -> set[str]:
         "IARNET_TASKS__PROCESS__READ_ONLY_PATHS": json.dumps([str(node.directory.parent)]),
     }
     node.up(180)
-    source = application(node.directory / "site", server())
-    subprocess.run(["chown", "-R", str(node.uid), node.directory / "site"], check=True)
-    node.ok("deploy", source.url, "--name", "site")
+    source = application(node.directory / "hostile-page", server())
+    subprocess.run(["chown", "-R", str(node.uid), node.directory / "hostile-page"], check=True)
+    node.ok("deploy", source.url, "--name", "hostile-page")
     ports = list_ports(node)
     assert urlsplit(node.url).port in ports
     assert len(ports) > 7, "Temporal alone has seven"
@@ -147,7 +147,7 @@ def intrude(node: RestrictedNode) -> set[str]:
     assert subprocess.check_output([*container, build_script(node, "container", ports)]) == b"tried\n"
     with launch_chromium() as browser:
         page = browser.new_page()
-        page.goto(node.address("site"))
+        page.goto(node.address("hostile-page"))
         page.evaluate(FETCH_ALL, [ports, build_body("page-http")])
     wait_for_end(node, task)
     assert read_output(node, task) == ["tried"]

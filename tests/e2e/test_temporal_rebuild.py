@@ -54,8 +54,8 @@ def list_open(node: NodeProcess) -> set[str]:
 
 
 def test_deprecated_namespace_is_reported_and_rebuilt(node: NodeProcess, repositories: Path) -> None:
-    node.ok("deploy", application(repositories / "kept", worker("one")).url, "--name", "kept")
-    before = node.instances("kept")
+    node.ok("deploy", application(repositories / "disabled", worker("one")).url, "--name", "disabled")
+    before = node.instances("disabled")
     with httpx.Client(transport=httpx.HTTPTransport(uds=str(node.temporal_sockets.ui))) as ui:
         ui.post(
             "http://localhost/api/v1/namespaces/iarnet/update",
@@ -65,7 +65,7 @@ def test_deprecated_namespace_is_reported_and_rebuilt(node: NodeProcess, reposit
     assert_unhealthy(node)
     start = ("workflow", "start", "--type", "Unused", "--task-queue", "unused")
     until(lambda: node.temporal(*start).code, "Temporal's cache has the new state")
-    refused = node.api("POST", "/api/v1/apps/kept/stop", {})
+    refused = node.api("POST", "/api/v1/apps/disabled/stop", {})
     assert (refused.status_code, "iarnet doctor" in refused.json()["hint"]) == (503, True), refused.text
     assert "iarnet down" in node.cli("temporal", "rebuild").err
     assert node.down() == 0
@@ -73,8 +73,8 @@ def test_deprecated_namespace_is_reported_and_rebuilt(node: NodeProcess, reposit
 
     assert (Path(node.ok("--json", "temporal", "rebuild").json["old_database"]) / "temporal.db").exists()
     node.up()
-    assert node.instances("kept") == before
-    node.ok("stop", "kept")
+    assert node.instances("disabled") == before
+    node.ok("stop", "disabled")
 
 
 @pytest.mark.slow
@@ -121,14 +121,14 @@ def test_work_resumes_after_the_database_is_lost(node: NodeProcess, repositories
         return node.api("GET", f"/api/v1/{path}").raise_for_status().json()
 
     engine = docker.APIClient(docker_url)
-    steady = server(schedules='{tick: {cron: "0 0 1 1 *", command: "true"}}')
+    untouched = server(schedules='{tick: {cron: "0 0 1 1 *", command: "true"}}')
     for app, each in (
-        ("steady", steady),
+        ("untouched", untouched),
         ("staged", server()),
-        ("halfway", component("web", "nc -ll -p 8080", ports="[8080]")),
+        ("halfway", component("web", "httpd -f -p 8080", ports="[8080]")),
     ):
         node.ok("deploy", application(repositories / app, each).url, "--name", app)
-    node.ok("domains", "add", "steady.localhost", "steady", "web")
+    node.ok("domains", "add", "untouched.localhost", "untouched", "web")
     node.ok(
         "deploy",
         "staged",
@@ -144,12 +144,13 @@ def test_work_resumes_after_the_database_is_lost(node: NodeProcess, repositories
     spec = {"container": describe_container("sleep 86400", 1, "")}
     claim = node.api("POST", "/api/v1/claims", {"spec": spec}).raise_for_status().json()["id"]
     until(lambda: get(f"claims/{claim}")["status"]["phase"] == "Running", "the claim runs")
-    until(lambda: any(id.endswith("steady.tick") for id in list_open(node)), "the schedule exists")
+    until(lambda: any(id.endswith("untouched.tick") for id in list_open(node)), "the schedule exists")
     expected = {id for id in list_open(node) if not id.startswith(("change.", "reconcile"))}
-    assert {id.split(".")[0] for id in expected} >= {"watch", "certificate", "rollout", "task", "claim", "provider"}
+    assert {id.split(".")[0] for id in expected} >= {"watch", "certificate", "rollout", "task", "provider"}
+    (claim_workflow,) = (id for id in expected if id.endswith(claim))
     node.ok("deploy", "halfway", "--detach", "--set", f"web.command={SLOW}")
     until(lambda: is_running(engine, "iarnet-halfway-web-r2-0"), "the deployment is under way")
-    before = {app: containers(engine, app) for app in ("steady", "staged")}
+    before = {app: containers(engine, app) for app in ("untouched", "staged")}
 
     shutil.rmtree(node.data / "temporal")
     assert_unhealthy(node)
@@ -160,8 +161,8 @@ def test_work_resumes_after_the_database_is_lost(node: NodeProcess, repositories
 
     until(lambda: list_open(node) >= expected, f"these are open again: {expected}", 120)
     assert {app: containers(engine, app) for app in before} == before
-    engine.kill(find_container(engine, "iarnet-steady-web-r1-0"))
-    until(lambda: containers(engine, "steady") != before["steady"], "the instance is healed")
+    engine.kill(find_container(engine, "iarnet-untouched-web-r1-0"))
+    until(lambda: containers(engine, "untouched") != before["untouched"], "the instance is healed")
 
     wait_for_deployment(node, "halfway")
     assert [each["status"] for each in get("apps/halfway/deployments")["deployments"]] == [
@@ -182,4 +183,4 @@ def test_work_resumes_after_the_database_is_lost(node: NodeProcess, repositories
     finished = wait_for_end(node, task)
     assert (finished["state"], len(finished["attempts"])) == ("succeeded", 1)
     node.api("POST", f"/api/v1/claims/{claim}/release").raise_for_status()
-    until(lambda: f"claim.{claim}" not in list_open(node), "the claim is released")
+    until(lambda: claim_workflow not in list_open(node), "the claim is released")

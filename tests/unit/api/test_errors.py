@@ -170,7 +170,8 @@ def test_maps_other_workflow_failures(cause: BaseException, code: str) -> None:
         (RPCStatusCode.NOT_FOUND, "workflow not found", "NotFound"),
         (RPCStatusCode.NOT_FOUND, "Namespace iarnet is not found.", "PrerequisiteMissing"),
         (RPCStatusCode.INVALID_ARGUMENT, "search attribute IarnetApp is not defined", "PrerequisiteMissing"),
-        (RPCStatusCode.INTERNAL, "shard lost", "Incident"),
+        (RPCStatusCode.INTERNAL, "shard lost", "PrerequisiteMissing"),
+        (RPCStatusCode.INVALID_ARGUMENT, "missing task queue", "Incident"),
     ],
 )
 def test_maps_temporal_rpc_errors(status: RPCStatusCode, message: str, code: str) -> None:

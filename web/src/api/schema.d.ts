@@ -10,7 +10,7 @@ export interface paths {
         };
         /**
          * Check node health
-         * @description Check the store and Temporal. No token is required.
+         * @description Check the store and Temporal, which is `unreachable` whenever workflows cannot start. No token is required.
          */
         get: operations["getHealth"];
         put?: never;
