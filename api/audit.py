@@ -16,7 +16,7 @@ from iarnet.models.audit import AuditEntry, AuditFilter, AuditOutcome
 SCOPE_KEY = "iarnet.audit"
 LOGIN_ACTION = "auth.login"
 _DENIAL_CODES = frozenset(kind.__name__ for kind in (Unauthorized, Forbidden, TooManyRequests))
-UNRECORDED_ACTIONS = frozenset({"account.read", "payload.decode", "placement.simulate", "service.renew"})
+UNRECORDED_ACTIONS = frozenset({"account.read", "placement.simulate", "service.renew"})
 """These need POST, but change nothing or only an expiry time, and tools repeat them often.
 
 `account.read` admits a GraphQL request, whose mutations are recorded as the REST requests that they send.

@@ -20,6 +20,7 @@ from iarnet.alerts.sender import NotificationSender
 from iarnet.analysis_service.base import ManifestAnalyzer
 from iarnet.audit.log import AuditLog
 from iarnet.config.auth import AuthSettings
+from iarnet.config.sections import TemporalSettings
 from iarnet.control.adoption import AdoptionService
 from iarnet.gateway.base import Gateway
 from iarnet.groups.service import GroupService
@@ -70,7 +71,9 @@ class ApiContext:
         http_port: Port on which the gateway serves domains over HTTP.
         https_port: Port on which the gateway serves domains over HTTPS.
         authority: Returns the internal CA's certificate as PEM.
-        temporal_ui: Base URL of the Temporal web UI, or empty.
+        temporal_settings: The `temporal` section, with the ports that are bound.
+        temporal_ui_socket: The socket of the embedded server's web UI.
+        has_tls: The setting `tls.enabled`.
         allowed_hosts: Accepted `Host` names besides loopback, including the listen host.
         shared_git_directory: The setting `git.shared_directory`.
         network_pool: The setting `docker.network_pool`.
@@ -116,7 +119,9 @@ class ApiContext:
     http_port: int = 80
     https_port: int = 443
     authority: Callable[[], Awaitable[str]] | None = None
-    temporal_ui: str = ""
+    temporal_settings: TemporalSettings = field(default_factory=TemporalSettings)
+    temporal_ui_socket: Path | None = None
+    has_tls: bool = False
     task_queue: str = "iarnet"
     check_temporal_database: Callable[[], None] | None = None
     allowed_hosts: tuple[str, ...] = ()

@@ -21,15 +21,25 @@ async def get_api_context(connection: HTTPConnection) -> ApiContext:
 ContextDep = Annotated[ApiContext, Depends(get_api_context)]
 
 
-async def get_workflow_starter(context: ContextDep, principal: PrincipalDep) -> WorkflowStarter:
+async def get_temporal_ui(connection: HTTPConnection, context: ContextDep, principal: PrincipalDep) -> str:
+    """Return the console's page that opens Temporal's web UI, or "" if there is no UI or the caller has no access."""
+    is_offered = context.temporal_settings.has_ui and principal.is_allowed("temporal.access")
+    return f"{connection.base_url}ui/temporal" if is_offered else ""
+
+
+TemporalUiDep = Annotated[str, Depends(get_temporal_ui)]
+
+
+async def get_workflow_starter(
+    context: ContextDep, principal: PrincipalDep, ui: TemporalUiDep = ""
+) -> WorkflowStarter:
     """Return a workflow starter that acts for the request's principal."""
     return WorkflowStarter(
         client=context.temporal,
         deployments=context.store.deployments,
         task_queue=context.task_queue,
-        namespace=context.namespace,
         node=context.node,
-        ui=context.temporal_ui,
+        ui=ui,
         actor=principal.name,
         principal=principal,
         projects=context.store.projects,

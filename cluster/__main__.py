@@ -177,7 +177,7 @@ class LocalCluster:
             print(f"  Runs:             {', '.join(components) or 'nothing'}")
             print(f"  Command line:     {_shorten(program)} {options[0]} {_shorten(options[1])} status")
             print(f"  Docker:           docker --host {node.docker_url} ps")
-            print(f"  Temporal web UI:  http://127.0.0.1:{node.ui_port}")
+            print(f"  Temporal web UI:  {_shorten(program)} {options[0]} {_shorten(options[1])} temporal ui")
 
     def _get(self, node: Node, path: str) -> Any:
         token = (self.directory / node.name / "token").read_text().strip()

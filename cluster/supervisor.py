@@ -36,6 +36,7 @@ class Node(BaseModel):
     public_ip: str
     docker_url: str
     api_port: int
+    temporal_port: int
     ui_port: int
 
 
@@ -73,6 +74,7 @@ def main(directory: Path, template: Path) -> None:
                 public_ip=host.public_ip,
                 docker_url=engine.url,
                 api_port=forward_port(host),
+                temporal_port=forward_port(host),
                 ui_port=forward_port(host),
             )
             engine.wait_until_up()
@@ -95,6 +97,7 @@ def _start_node(node: Node, host: Host, directory: Path) -> None:
         "IARNET_NODE_NAME": node.name,
         "IARNET_DATA_DIR": str(directory / node.name),
         "IARNET_LISTEN_ADDR": f"{_LOOPBACK}:{node.api_port}",
+        "IARNET_TEMPORAL__PORT": str(node.temporal_port),
         "IARNET_TEMPORAL__UI_PORT": str(node.ui_port),
         "IARNET_DOCKER__HOST": node.docker_url,
         "IARNET_GIT__ALLOW_FILE": "true",

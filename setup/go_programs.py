@@ -2,7 +2,7 @@
 
 `pebble` is an ACME server with a DNS server. `temporal` is Temporal's full server, which supports PostgreSQL, and its
 schema tool; it takes about seven minutes to build and only `make test-all` needs it.
-`oasdiff` compares OpenAPI documents.
+`temporal-ui` is the server of its web UI. `oasdiff` compares OpenAPI documents.
 """
 
 import hashlib
@@ -13,7 +13,12 @@ from types import MappingProxyType
 from paths import Stopwatch, cache_directory, exclusive_lock, print_progress, run_logged
 
 PROGRAMS = MappingProxyType(
-    {"oasdiff": {}, "pebble": {}, "temporal": {"server": "temporal-server", "sql": "temporal-sql-tool"}}
+    {
+        "oasdiff": {},
+        "pebble": {},
+        "temporal": {"server": "temporal-server", "sql": "temporal-sql-tool"},
+        "temporal-ui": {"server": "ui-server"},
+    }
 )
 """Source directory -> binaries to rename after the build."""
 

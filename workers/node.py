@@ -147,12 +147,10 @@ class RunningNode:
 
     Attributes:
         url: Base URL of the API; empty for a worker.
-        workflows_url: The node's workflow list in the Temporal web UI; empty if unknown.
         token: The API token.
     """
 
     url: str
-    workflows_url: str
     token: str
 
 
@@ -262,7 +260,7 @@ async def run_node(
         # Health watches are recovered last: there are many, and they are rarely busy.
         stack.callback(asyncio.create_task(recovery.recover_slowly(watches)).cancel)
         log.info("ready", role=role, url=url, node=settings.node_name)
-        yield RunningNode(url, "", token)
+        yield RunningNode(url, token)
         log.info("stopping")
 
 
@@ -445,8 +443,8 @@ async def _run_until_signal(settings: Settings, role: ProcessRole, environment: 
             print(f"               API and docs: {format_docs_url(node.url, node.token)}", flush=True)
         else:
             print(f"IARNet is up.  Running as worker node {settings.node_name}.", flush=True)
-        if node.workflows_url:
-            print(f"               Temporal:     {node.workflows_url}", flush=True)
+        if node.url and settings.temporal.has_ui:
+            print("               Temporal:     `iarnet temporal ui` opens its web UI", flush=True)
         await stop_requested.wait()
 
 
@@ -924,7 +922,7 @@ def _create_api_context(
         http_port=settings.gateway.http_port,
         https_port=settings.gateway.https_port,
         authority=adapters.issuers.get_ca_certificate,
-        temporal_ui="",
+        temporal_ui_socket=connected.ui_socket,
         allowed_hosts=(*settings.allowed_hosts, settings.api_address.host),
         backup_dir=settings.backup_dir,
         shared_git_directory=settings.git.shared_directory,

@@ -70,12 +70,8 @@ class AuthMiddleware:
         return await (page or problem_response(error))(scope, receive, send)
 
     async def _check_request(self, request: HTTPConnection) -> Principal | IarnetError:
-        if error := check_host(request, self.allowed_hosts):
+        if error := check_host(request, self.allowed_hosts) or check_origin(request):
             return error
-        origin = request.headers.get("origin")
-        if origin is not None and not _is_same_origin(origin, request.headers.get("host", "")):
-            hint = "Browsers may call the API only from the node's own origin."
-            return Forbidden("Cross-origin requests are not allowed.", where="Origin", hint=hint)
         if request.scope["path"] in self.public_paths:
             return ANONYMOUS
         try:
@@ -125,6 +121,15 @@ def check_host(request: HTTPConnection, allowed_hosts: tuple[str, ...]) -> Forbi
         return None
     hint = "Use the address that `iarnet up` prints, or add the hostname to `allowed_hosts`."
     return Forbidden("The Host header is not allowed.", where="Host", hint=hint)
+
+
+def check_origin(request: HTTPConnection) -> Forbidden | None:
+    """Return an error if a page of another origin has sent the request."""
+    origin = request.headers.get("origin")
+    if origin is None or _is_same_origin(origin, request.headers.get("host", "")):
+        return None
+    hint = "Browsers may call the API only from the node's own origin."
+    return Forbidden("Cross-origin requests are not allowed.", where="Origin", hint=hint)
 
 
 def read_subprotocol_token(scope: Scope) -> str:

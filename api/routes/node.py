@@ -4,7 +4,7 @@ from importlib.metadata import version
 
 from fastapi import APIRouter
 
-from api.deps import ContextDep
+from api.deps import ContextDep, TemporalUiDep
 from api.errors import error_responses
 from api.permissions import require
 from iarnet.models.base import Timestamp, Value
@@ -13,9 +13,10 @@ router = APIRouter(prefix="/api/v1/node", tags=["node"], responses=error_respons
 
 
 class NodeIdentity(Value):
-    """Node identity. `owner` is the `iarnet.owner` label of its resources; `temporal_ui` may be empty.
+    """Node identity. `owner` is the `iarnet.owner` label of its resources.
 
-    `id` is derived from the node's key, and is empty in a process that serves only the API.
+    `id` is derived from the node's key, and is empty in a process that serves only the API. `temporal_ui` is the
+    console's page that opens Temporal's web UI, and is empty unless the caller may use it.
     """
 
     id: str
@@ -31,7 +32,7 @@ class NodeIdentity(Value):
 
 
 @router.get("", operation_id="getNode", summary="Get node information", dependencies=[require("node.read", "node")])
-async def get_node(context: ContextDep) -> NodeIdentity:
+async def get_node(context: ContextDep, temporal_ui: TemporalUiDep) -> NodeIdentity:
     """Return the node's identity, version and current time."""
     return NodeIdentity(
         id=context.membership.node_id if context.membership else "",
@@ -42,6 +43,6 @@ async def get_node(context: ContextDep) -> NodeIdentity:
         version=version("iarnet"),
         namespace=context.namespace,
         task_queue=context.task_queue,
-        temporal_ui=context.temporal_ui,
+        temporal_ui=temporal_ui,
         time=context.clock(),
     )

@@ -81,13 +81,17 @@ class RpcAuditor:
         return _HANDLER_TYPES[kind](respond, handler.request_deserializer, handler.response_serializer)
 
     def _create_audit(self, call: RpcCall, context: grpc.aio.ServicerContext) -> RequestAudit:
-        # The peer has the form `ipv4:192.0.2.7:50000` or `ipv6:%5B::1%5D:50000`.
-        source = unquote(context.peer()).partition(":")[2].rpartition(":")[0].strip("[]")
-        audit = RequestAudit(self.log, source=source, actor=call.principal.name)
+        audit = RequestAudit(self.log, source=read_source_address(context), actor=call.principal.name)
         audit.details["operation"] = f"gRPC {call.method}" if call.permission else "gRPC"
         if call.permission and call.principal is not ANONYMOUS:
             audit.describe(*call.permission)
         return audit
+
+
+def read_source_address(context: grpc.aio.ServicerContext) -> str:
+    """Return the IP address of a call's client."""
+    # The peer has the form `ipv4:192.0.2.7:50000` or `ipv6:%5B::1%5D:50000`.
+    return unquote(context.peer()).partition(":")[2].rpartition(":")[0].strip("[]")
 
 
 async def _run_handler(result: Any, context: grpc.aio.ServicerContext) -> Any:

@@ -53,13 +53,16 @@ _CLOSE_TIMEOUT_S = 5.0
 RUN_EXAMPLE: dict[str, JsonValue] = {
     "workflow_id": "change.shop",
     "run_id": "019a9f6e-5f0a-7c0e-8a57-0d7f3b1c2d4e",
-    "url": "http://127.0.0.1:8233/namespaces/iarnet/workflows/change.shop/019a9f6e-5f0a-7c0e-8a57-0d7f3b1c2d4e/history",
+    "url": "http://localhost:8083/ui/temporal?workflow_id=change.shop&run_id=019a9f6e-5f0a-7c0e-8a57-0d7f3b1c2d4e",
     "follow": "/api/v1/runs/change.shop/019a9f6e-5f0a-7c0e-8a57-0d7f3b1c2d4e",
 }
 
 
 class RunAccepted(StartedWorkflow):
-    """A started run. `url` opens it in the Temporal web UI; `follow` is the API path of its progress."""
+    """A started run. `follow` is the API path of its progress.
+
+    `url` opens it in Temporal's web UI by way of the console, and is empty unless the caller may use that UI.
+    """
 
     model_config = ConfigDict(json_schema_extra={"examples": [RUN_EXAMPLE]})
 
@@ -73,7 +76,6 @@ class WorkflowStarter:
     client: Client
     deployments: DeploymentRepository
     task_queue: str
-    namespace: str
     node: str
     ui: str
     actor: str
@@ -218,7 +220,7 @@ class WorkflowStarter:
     def _accepted(self, workflow_id: str, run_id: str) -> RunAccepted:
         """Build the response for a run, with its web UI and progress links."""
         wid, rid = quote(workflow_id, safe=""), quote(run_id, safe="")
-        url = f"{self.ui.rstrip('/')}/namespaces/{quote(self.namespace)}/workflows/{wid}/{rid}/history"
+        url = f"{self.ui}?workflow_id={wid}&run_id={rid}"
         return RunAccepted(
             workflow_id=workflow_id, run_id=run_id, url=url if self.ui else "", follow=f"/api/v1/runs/{wid}/{rid}"
         )

@@ -460,7 +460,7 @@ COMMANDS: dict[str, Command] = {
     ),
     "temporal": Group(
         "Use Temporal's own tools with this node.",
-        {"setup": temporal.set_up_temporal, "rebuild": temporal_rebuild.rebuild_temporal},
+        {"setup": temporal.set_up_temporal, "ui": temporal.open_web_ui, "rebuild": temporal_rebuild.rebuild_temporal},
     ),
     "node": Group(
         "Inspect, back up and restore the node.",

@@ -2,7 +2,7 @@
 
 import time
 from collections.abc import Iterator
-from contextlib import AbstractContextManager, contextmanager, nullcontext
+from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from dataclasses import dataclass, field
 from typing import Any
 from urllib.parse import unquote
@@ -48,6 +48,8 @@ def follow_run(session: CliSession, run: dict[str, Any]) -> RunOutcome:
             session.output.print_note(f"{_title(run)}: deployment of commit {commit}: {outcome.progress['status']}")
         for leftover in outcome.progress.get("rollback_leftovers", ()):
             session.output.print_note(f"not rolled back: {leftover}", style="yellow")
+        if run.get("url") and not session.output.json:
+            session.output.print_note(_describe_temporal_link(session, run))
         raise error
     return outcome
 
@@ -124,13 +126,24 @@ def _outcome_error(outcome: RunOutcome) -> IarnetError | None:
 
 
 def _inspect_hint(run: dict[str, Any]) -> str:
-    return f"Inspect the run at {run['url']}" if run.get("url") else "See `iarnet events APP` for details."
+    if run.get("url"):
+        return f"Open the run in Temporal with `iarnet temporal ui {run['workflow_id']} {run['run_id']}`."
+    return "See `iarnet events APP` for details."
+
+
+def _describe_temporal_link(session: CliSession, run: dict[str, Any]) -> str:
+    """Return a run's sign-in link on a terminal. Other output may end up in a log, so it gets only the command."""
+    if session.output.live:
+        with suppress(IarnetError):
+            link = session.client.post("temporal", "link", body={key: run[key] for key in ("workflow_id", "run_id")})
+            return f"Open the run in Temporal (keep this link secret): {link['url']}"
+    return _inspect_hint(run)
 
 
 def _print_detach_notice(output: ConsoleOutput, run: dict[str, Any]) -> None:
     app = str(run["workflow_id"]).split(".")[1]
     output.print_note(f"\nDetached. {run['workflow_id']} continues in the background.", style="yellow")
-    output.print_note(f"  follow it:  iarnet events {app} -f" + (f"   or {run['url']}" if run.get("url") else ""))
+    output.print_note(f"  follow it:  iarnet events {app} -f")
     output.print_note(f"  cancel it:  iarnet cancel {app}")
 
 

@@ -1,6 +1,6 @@
 """Profiles in the Temporal CLI's configuration file (https://docs.temporal.io/develop/environment-configuration).
 
-The file is written directly, because `temporal config set` would show the token in the process list.
+The file is written directly, because `temporal config set` would show the key in the process list.
 """
 
 import json
@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Any
 
 from iarnet.errors import AlreadyExists, InvalidConfig
+from iarnet.identity.opaque_tokens import TEMPORAL_KEY_PREFIX
 
 _FILE_HINT = "Correct the file, or set TEMPORAL_CONFIG_FILE to another one."
 
@@ -27,7 +28,7 @@ def find_config_file(environ: Mapping[str, str]) -> Path:
     return directory / "temporalio" / "temporal.toml"
 
 
-def write_profile(file: Path, name: str, *, address: str, namespace: str) -> None:
+def write_profile(file: Path, name: str, settings: Mapping[str, Any]) -> None:
     """Create or update a profile, and make the file private. Other settings are kept; comments are not.
 
     Raises:
@@ -37,13 +38,13 @@ def write_profile(file: Path, name: str, *, address: str, namespace: str) -> Non
     try:
         config = tomllib.loads(file.read_text()) if file.exists() else {}
         profile = config.setdefault("profile", {}).setdefault(name, {})
-        if profile and profile.get("namespace") != namespace:
+        if profile and not profile.get("api_key", "").startswith(TEMPORAL_KEY_PREFIX):
             raise AlreadyExists(
                 f"The Temporal CLI already has a profile {name!r} that is not for IARNet.",
                 where=str(file),
                 hint="Choose another name, as in `iarnet temporal setup --profile iarnet`.",
             )
-        profile.update(address=address, namespace=namespace)
+        profile.update(settings)
         _write_private_file(file.resolve(), _format_table(config, ()).lstrip())
     except (OSError, ValueError, TypeError, AttributeError) as error:
         raise InvalidConfig(

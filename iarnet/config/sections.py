@@ -47,6 +47,12 @@ def _validate_optional_address(text: str) -> str:
     return _validate_address(text) if text else text
 
 
+def _validate_origin(text: str) -> str:
+    if text and not re.fullmatch(r"https?://([\w.-]+|\[[0-9a-f:]+\])(:\d{1,5})?/?", text):
+        raise ValueError("must be a URL without a path, such as https://temporal.example.com")
+    return text
+
+
 def _validate_peer(text: str) -> str:
     if not parse_address(text).host:
         raise ValueError("must include a host, such as peer2.example.com:50051")
@@ -224,8 +230,22 @@ class TemporalSettings(Value):
         description="worker version, such as `2`, to which new runs are pinned; empty disables versioning",
     )
     binary: str = Field(default="", description="path of the embedded server's `temporal` binary; empty detects it")
-    port: PortNumber = Field(default=7233, description="loopback port of the embedded server; 0 picks a free port")
-    ui_port: PortNumber = Field(default=8233, description="loopback port of the embedded web UI; 0 picks a free port")
+    port: PortNumber = Field(
+        default=7233, description="port for Temporal's CLI on the API's host; 0 picks a free port"
+    )
+    advertise_addr: Annotated[str, AfterValidator(_validate_optional_address)] = Field(
+        default="", description="`host:port` at which users reach `temporal.port` behind a proxy or a port mapping"
+    )
+    ui_port: PortNumber = Field(
+        default=8233, description="port of Temporal's web UI on the API's host; 0 picks a free port"
+    )
+    ui_url: Annotated[str, AfterValidator(_validate_origin)] = Field(
+        default="", description="URL at which users reach `temporal.ui_port` behind a proxy or a port mapping"
+    )
+    ui_upstream: Annotated[str, AfterValidator(_validate_origin)] = Field(
+        default="",
+        description="with `temporal.address`, URL of a Temporal UI server that connects to `temporal.port`",
+    )
     isolated: bool = Field(
         default=True,
         description="isolate the embedded server; `false` lets every local user, task and web page control the node",
@@ -233,6 +253,19 @@ class TemporalSettings(Value):
     strict: bool = Field(
         default=False, description="sync each embedded server transaction to disk; slower, but survives power loss"
     )
+
+    @property
+    def has_ui(self) -> bool:
+        """Whether the node serves Temporal's web UI."""
+        return bool(self.ui_upstream or not self.address)
+
+    @model_validator(mode="after")
+    def _check_ui(self) -> Self:
+        if self.ui_upstream and not self.address:
+            raise ValueError("requires address with ui_upstream, because the embedded server has its own web UI")
+        if self.ui_url and not self.has_ui:
+            raise ValueError("requires ui_upstream with ui_url and address")
+        return self
 
     @model_validator(mode="after")
     def _require_tls_for_key(self) -> Self:

@@ -39,17 +39,17 @@ class KeyRing:
         self._values: dict[str, str] = {}
         self._creation_lock = asyncio.Lock()
 
-    async def sign(self, audience: str, claims: Mapping[str, Any], expires_at: datetime) -> str:
-        """Return a JWT that is signed with the current key."""
+    async def sign(self, audience: str, claims: Mapping[str, Any], expires_at: datetime, *, pepper: str = "") -> str:
+        """Return a JWT that is signed with the current key. Verifying it takes the same `pepper`."""
         import jwt
 
         async with self._creation_lock:
             key_id = await self._credentials.find_signing_key() or await self.rotate(revoke=False)
         times = {"iat": int(self._clock().timestamp()), "exp": int(expires_at.timestamp())}
         payload = {**claims, "iss": ISSUER, "aud": audience, **times}
-        return jwt.encode(payload, await self._load_value(key_id), ALGORITHM, headers={"kid": key_id})
+        return jwt.encode(payload, await self._load_value(key_id) + pepper, ALGORITHM, headers={"kid": key_id})
 
-    async def verify(self, token: str, audience: str) -> VerifiedToken | None:
+    async def verify(self, token: str, audience: str, *, pepper: str = "") -> VerifiedToken | None:
         """Check a JWT's algorithm, signature, issuer, audience and expiry, and return None if any is wrong.
 
         The caller checks that the key has not been revoked since this process first used it.
@@ -64,7 +64,7 @@ class KeyRing:
                 return None
             claims = jwt.decode(
                 token,
-                await self._load_value(key_id),
+                await self._load_value(key_id) + pepper,
                 algorithms=[ALGORITHM],
                 audience=audience,
                 issuer=ISSUER,

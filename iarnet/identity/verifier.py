@@ -3,15 +3,15 @@
 import hmac
 import time
 from collections.abc import Awaitable, Callable
-from datetime import timedelta
+from datetime import datetime, timedelta
 from typing import NamedTuple
 
 from pydantic import Field
 
 from iarnet.config.auth import AuthSettings
 from iarnet.identity.key_ring import API_AUDIENCE, KeyRing
-from iarnet.identity.opaque_tokens import hash_secret, parse_api_token
-from iarnet.models.access import ACTION_RULES, Action, Principal
+from iarnet.identity.opaque_tokens import TEMPORAL_KEY_PREFIX, hash_secret, parse_api_token
+from iarnet.models.access import ACTION_RULES, LOCAL_ADMINISTRATOR, Action, Principal
 from iarnet.models.user import Credential, CredentialAccess
 from iarnet.secrets.base import SecretStore
 from iarnet.store.base import Clock, Store
@@ -22,6 +22,7 @@ CACHE_LIFETIME_S = 2.0
 SESSION_ONLY_ACTIONS: frozenset[Action] = frozenset({"account.manage", "user.manage"})
 """Actions that no API token may perform, because a new token or password would outlive it and escape its scope."""
 
+_TEMPORAL_AUDIENCE = "iarnet-temporal"
 _RECHECK_INTERVAL_S = 1.0
 _MAX_CACHE_ENTRIES = 10_000
 _API_TOKEN_ACTIONS = frozenset(ACTION_RULES) - SESSION_ONLY_ACTIONS
@@ -73,6 +74,30 @@ class CredentialVerifier:
         # Whoever has stolen a retired key could choose any expiry.
         retired_at = entry.access.key.retired_at
         return None if retired_at and retired_at + self._access_token_lifetime <= self._clock() else entry.principal
+
+    async def issue_temporal_key(
+        self, caller: Principal, node_token: str, lifetime: timedelta
+    ) -> tuple[str, datetime]:
+        """Return a key that only the proxies for Temporal accept, and its expiry.
+
+        It also ends with the caller's session or API token, and when the node's token changes.
+        """
+        claims, expires_at = {"sub": caller.name}, self._clock() + lifetime
+        if isinstance(caller, UserPrincipal):
+            claims["sid" if caller.key_id else "tid"] = caller.credential.id
+            expires_at = min(expires_at, caller.credential.expires_at)
+        signed = await self.keys.sign(_TEMPORAL_AUDIENCE, claims, expires_at, pepper=node_token)
+        return TEMPORAL_KEY_PREFIX + signed, expires_at
+
+    async def authenticate_temporal_key(self, key: str, node_token: str) -> Principal | None:
+        """Return the holder of a Temporal key, with its current permissions, or None if the key is invalid."""
+        found = await self.keys.verify(key.removeprefix(TEMPORAL_KEY_PREFIX), _TEMPORAL_AUDIENCE, pepper=node_token)
+        if found is None or not await self._store.credentials.has_signing_key(found.key_id):
+            return None
+        if credential_id := found.claims.get("sid") or found.claims.get("tid"):
+            entry = await self._load(credential_id, found.key_id if "sid" in found.claims else None)
+            return entry.principal if entry else None
+        return LOCAL_ADMINISTRATOR if found.claims["sub"] == LOCAL_ADMINISTRATOR.name else None
 
     async def _wait_for_revocation(self, principal: UserPrincipal) -> None:
         while True:

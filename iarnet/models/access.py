@@ -59,8 +59,6 @@ Action = Literal[
     "node.read_files",
     "node.read_logs",
     "node.store_backups",
-    "payload.decode",
-    "payload.encode",
     "peer.manage",
     "peer.read",
     "placement.simulate",
@@ -97,6 +95,7 @@ Action = Literal[
     "task.read",
     "task.run",
     "task.run_process",
+    "temporal.access",
     "traffic.read",
     "traffic.write",
     "user.manage",
@@ -137,7 +136,7 @@ of the node, or have a private address.
 
 `user.manage` resets any password, so it includes every action that any user may perform.
 
-`payload.encode` authenticates any workflow input, so it includes every action that a workflow performs.
+`temporal.access` starts any workflow and reads every history, so it includes every action that a workflow performs.
 """
 
 Role = Literal["viewer", "deployer", "operator", "administrator"]
@@ -212,8 +211,6 @@ ACTION_RULES: dict[Action, ActionRule] = {
     "node.read": ActionRule("node", "member"),
     "node.read_logs": ActionRule("node", "administrator"),
     "node.store_backups": ActionRule("node", "administrator"),
-    "payload.decode": ActionRule("node", "administrator"),
-    "payload.encode": ActionRule("node", "administrator"),
     "peer.manage": ActionRule("node", "administrator"),
     "peer.read": ActionRule("node", "viewer"),
     "placement.simulate": ActionRule("project", "deployer"),
@@ -250,6 +247,7 @@ ACTION_RULES: dict[Action, ActionRule] = {
     "task.read": ActionRule("project", "viewer"),
     "task.run": ActionRule("project", "deployer"),
     "task.run_process": ActionRule("project", None),
+    "temporal.access": ActionRule("node", "administrator"),
     "traffic.read": ActionRule("project", "viewer"),
     "traffic.write": ActionRule("project", "operator"),
     "user.manage": ActionRule("node", "administrator"),

@@ -59,7 +59,7 @@ def launch_chromium(*, hide_network_changes: bool = True) -> Iterator[Browser]:
             executable_path=Path(__file__).with_name("chromium_launcher.py") if hide_network_changes else program,
             env={**os.environ, "IARNET_TEST_CHROMIUM": program},
             chromium_sandbox=os.geteuid() != 0,
-            args=["--disable-gpu", "--disable-quic"],
+            args=["--disable-gpu", "--disable-quic", "--host-resolver-rules=MAP node.test 127.0.0.1"],
         )
         try:
             yield browser

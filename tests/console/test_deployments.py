@@ -133,7 +133,7 @@ def test_broken_component_is_diagnosed_and_fixed(
     assert HTTP.get(node.address("runs-fixed", "web")).text == "ok\n"
     run_id = node.api("GET", "/api/v1/deployments/runs-fixed.2").json()["run_id"]
     expect(page.get_by_role("link", name="Open in Temporal")).to_have_attribute(
-        "href", re.compile(rf"/workflows/change\.runs-fixed/{run_id}/history$")
+        "href", re.compile(rf"=change\.runs-fixed&run_id={run_id}$")
     )
     take_screenshots("deployment", "/ui/apps/runs-fixed/deployments/runs-fixed.2", wait_for_timeline)
 

@@ -154,7 +154,7 @@ def test_failed_task_shows_its_attempts_and_can_be_repeated_and_deleted(
     expect(page.locator("[data-stream]")).to_contain_text(["#1no input", "#2no input"])
     page.get_by_role("combobox", name="Attempt").select_option("2")
     expect(page.locator("[data-stream]")).to_have_text([re.compile("#2no input")])
-    expect(page.get_by_role("link", name="Temporal")).to_have_attribute("href", re.compile(rf"/task\.{failed}$"))
+    expect(page.get_by_role("link", name="Temporal")).to_have_attribute("href", re.compile(rf"=task\.{failed}&"))
     assert_accessible(page)
     take_screenshots("task-failed", f"/ui/tasks/{failed}", wait_for("[role=log]"))
 

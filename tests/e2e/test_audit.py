@@ -10,6 +10,7 @@ import pytest
 
 from tests.e2e.harness import HTTP, NodeProcess, run_node, until
 from tests.e2e.tasks import describe_script, submit, wait_for_end
+from tests.e2e.temporal_cli import Workstation
 
 pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
 
@@ -61,7 +62,9 @@ def test_every_change_is_recorded_across_a_crash(node: NodeProcess) -> None:
     (submitted,) = submit(node, describe_script("true"))
     request = json.dumps({"id": "byhand", "spec": describe_script("true")})
     options = ("--type", "RunTask", "-t", "iarnet", "--workflow-id", "task.byhand", "--input", request)
-    assert node.temporal("workflow", "start", *options).code == 0
+    workstation = Workstation(node.directory)
+    workstation.set_up(node.url, node.token)
+    workstation.temporal("workflow", "start", *options)
     until(lambda: node.api("GET", "/api/v1/tasks/byhand").is_success, "the task is submitted")
     for task_id in (submitted, "byhand"):
         wait_for_end(node, task_id)
@@ -70,9 +73,7 @@ def test_every_change_is_recorded_across_a_crash(node: NodeProcess) -> None:
     assert (crashed["actor"], crashed["action"], crashed["project"]) == ("local-admin", "app.create", "default")
     found = [(record["actor"], record["action"], record["target"]) for record in list_records(node, "")]
     assert ("local-admin", "task.run", submitted) in found
-    assert found.index(("local-admin", "payload.encode", "")) < found.index(
-        ("temporal-client", "workflow.start", "task.byhand")
-    )
+    assert ("local-admin", "workflow.start", "task.byhand") in found
     actions = sorted(record["action"] for record in list_records(node, "action=resource"))
     assert actions == ["resource.allocate"] * 2 + ["resource.release"] * 2
     node.ok("audit", "verify", "--checkpoint", str(checkpoint))

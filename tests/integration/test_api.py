@@ -318,7 +318,6 @@ def api_context(store: Store, temporal: Client, memory: MemoryProvider, secrets:
         remove_provider=store.providers.unregister,
         replay=replay,
         analyze=analyze,
-        temporal_ui="http://127.0.0.1:8233/",
     )
 
 
@@ -375,8 +374,7 @@ async def test_create_stores_and_imports_app(node: ServedApi) -> None:
     run = await node.post(f"{V1}/apps", {"url": URL, "ref": "feature/x"})
     assert (run["app"], run["workflow_id"]) == ("shop", "import.shop.feature-x")
     assert run["follow"] == f"{V1}/runs/{run['workflow_id']}/{run['run_id']}"
-    ui = "http://127.0.0.1:8233/namespaces/default/workflows"
-    assert run["url"] == f"{ui}/import.shop.feature-x/{run['run_id']}/history"
+    assert run["url"].endswith(f"/ui/temporal?workflow_id=import.shop.feature-x&run_id={run['run_id']}")
     ended = await node.end(run)
     assert ended["result"]["commit"] == COMMIT
     assert ended["progress"]["status"] == "succeeded"

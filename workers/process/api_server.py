@@ -1,4 +1,4 @@
-"""Runs the HTTP API in the node's process."""
+"""Runs the HTTP API, and the proxies for Temporal's CLI and web UI, in the node's process."""
 
 import asyncio
 import contextlib
@@ -7,18 +7,26 @@ import socket
 import sys
 from collections.abc import AsyncIterator, Iterator
 from contextlib import asynccontextmanager
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any, cast
 
+import structlog
 import uvicorn
+from starlette.types import Receive, Scope, Send
 
 from api.context import ApiContext
 from iarnet.config.sections import SocketAddress
 from iarnet.config.settings import Settings
 from iarnet.errors import PortTaken
 from iarnet.runtime.console_link import format_sign_in_link
+from workers.process.grpc_server import read_key_pair
 
 if TYPE_CHECKING:
     from fastapi import FastAPI
+
+    from api.temporal.ui_proxy import TemporalUiProxy
+
+log = structlog.get_logger()
 
 _LOCALHOST_ADDRESSES = ("0.0.0.0", "::", "127.0.0.1", "::1")
 _OTHER_LOOPBACK = {"0.0.0.0": "::1", "127.0.0.1": "::1", "localhost": "::1", "::1": "127.0.0.1"}
@@ -39,11 +47,19 @@ async def run_api_server(settings: Settings, services: ApiContext) -> AsyncItera
     Raises:
         PortTaken: The listen address cannot be bound.
     """
-    with _bind_socket(settings.api_address) as listener:
-        port = listener.getsockname()[1]
-        with reserve_other_loopback(SocketAddress(settings.api_address.host, port)):
-            async with _serve_api(settings, services, listener) as url:
-                yield url
+    async with contextlib.AsyncExitStack() as stack:
+        listener = stack.enter_context(_listen(settings.api_address))
+        ui_listener = _listen_for_temporal(stack, settings, "ui_port") if settings.temporal.has_ui else None
+        grpc_listener = _listen_for_temporal(stack, settings, "port")
+        ports = {
+            "port": grpc_listener.getsockname()[1],
+            "ui_port": ui_listener.getsockname()[1] if ui_listener else 0,
+        }
+        temporal = settings.temporal.model_copy(update=ports)
+        services = replace(services, temporal_settings=temporal, has_tls=settings.tls.enabled)
+        app, ui_proxy = await asyncio.to_thread(_create_apps, services)
+        await stack.enter_async_context(_serve_grpc_proxy(settings, services, grpc_listener))
+        yield await stack.enter_async_context(_serve_http(settings, (listener, app), (ui_listener, ui_proxy)))
 
 
 @contextlib.contextmanager
@@ -67,12 +83,68 @@ def reserve_other_loopback(address: SocketAddress) -> Iterator[None]:
         yield
 
 
+@contextlib.contextmanager
+def _listen(address: SocketAddress, *, is_dual_stack: bool = False) -> Iterator[socket.socket]:
+    with _bind_socket(address) as listener:
+        bound = address._replace(port=listener.getsockname()[1])
+        with contextlib.nullcontext() if is_dual_stack else reserve_other_loopback(bound):
+            yield listener
+
+
+def _listen_for_temporal(stack: contextlib.AsyncExitStack, settings: Settings, key: str) -> socket.socket:
+    """Bind the configured port, or else the previous one, which profiles and links name, or else a free one."""
+    host, configured = settings.api_address.host, getattr(settings.temporal, key)
+    record = settings.data_dir / f"temporal_{key}"
+    previous = int(record.read_text() or 0) if record.exists() else 0
+    # Given the IPv4 wildcard, gRPC binds the IPv6 one too.
+    is_dual_stack = key == "port" and host == "0.0.0.0"
+    for candidate in (*filter(None, (configured, previous)), 0, 0):
+        with contextlib.suppress(PortTaken):
+            listener = stack.enter_context(_listen(SocketAddress(host, candidate), is_dual_stack=is_dual_stack))
+            port = listener.getsockname()[1]
+            if configured not in (0, port):
+                log.warning("port in use; using another", setting=f"temporal.{key}", port=port)
+            record.write_text(str(port))
+            return listener
+    raise PortTaken(f"No port is free on {host}.", where=f"temporal.{key}", hint="Set it to a free port.")
+
+
 @asynccontextmanager
-async def _serve_api(settings: Settings, services: ApiContext, listener: socket.socket) -> AsyncIterator[str]:
-    app = await asyncio.to_thread(_create_app, services)
+async def _serve_grpc_proxy(
+    settings: Settings, services: ApiContext, placeholder: socket.socket
+) -> AsyncIterator[None]:
+    import grpc
+
+    from api.temporal.grpc_proxy import create_grpc_proxy
+
+    server, key_pair = create_grpc_proxy(services), read_key_pair(settings.tls)
+    address = str(SocketAddress(*placeholder.getsockname()[:2]))
+    # gRPC cannot take over a socket.
+    placeholder.close()
+    if key_pair:
+        server.add_secure_port(address, grpc.ssl_server_credentials([key_pair]))
+    else:
+        server.add_insecure_port(address)
+    await server.start()
+    try:
+        yield
+    finally:
+        await server.stop(None)
+
+
+@asynccontextmanager
+async def _serve_http(
+    settings: Settings, api: tuple[socket.socket, "FastAPI"], ui: tuple[socket.socket | None, "TemporalUiProxy"]
+) -> AsyncIterator[str]:
+    (listener, app), (ui_listener, ui_proxy) = api, ui
+    api_port = listener.getsockname()[1]
+
+    async def route_by_port(scope: Scope, receive: Receive, send: Send) -> None:
+        await (app if scope["server"][1] == api_port else ui_proxy)(scope, receive, send)
+
     tls = settings.tls
     config = uvicorn.Config(
-        app,
+        route_by_port,
         log_config=None,
         access_log=False,
         lifespan="off",
@@ -86,12 +158,13 @@ async def _serve_api(settings: Settings, services: ApiContext, listener: socket.
         ssl_keyfile=str(tls.key_file) if tls.enabled else None,
     )
     server = _Server(config)
-    task = asyncio.create_task(server.serve(sockets=[listener]))
+    task = asyncio.create_task(server.serve(sockets=[listener, ui_listener] if ui_listener else [listener]))
     host = "localhost" if settings.api_address.host in _LOCALHOST_ADDRESSES else settings.api_address.host
     try:
-        yield f"{'https' if tls.enabled else 'http'}://{host}:{listener.getsockname()[1]}"
+        yield f"{'https' if tls.enabled else 'http'}://{host}:{api_port}"
     finally:
         server.should_exit = True
+        await ui_proxy.aclose()
         await task
 
 
@@ -110,11 +183,12 @@ def format_docs_url(base_url: str, token: str) -> str:
     return f"{base_url}/docs?token={token}" if sys.stdout.isatty() else f"{base_url}/docs"
 
 
-def _create_app(services: ApiContext) -> "FastAPI":
+def _create_apps(services: ApiContext) -> tuple["FastAPI", "TemporalUiProxy"]:
     # Imported lazily, in a thread, so that a restarted node resumes its work before the API is up.
     from api.app import create_app
+    from api.temporal.ui_proxy import TemporalUiProxy
 
-    return create_app(services)
+    return create_app(services), TemporalUiProxy(services)
 
 
 def _create_websocket_protocol(**kwargs: Any) -> asyncio.Protocol:

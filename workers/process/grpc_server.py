@@ -75,7 +75,7 @@ class GrpcServers:
         self._authenticate = authenticate
         self._guards = guards
         is_used = settings.peer_address or settings.analysis_address
-        self._key_pair = _read_key_pair(settings.grpc_tls) if is_used else None
+        self._key_pair = read_key_pair(settings.grpc_tls) if is_used else None
 
     async def serve_analysis(self) -> None:
         """Serve only the API's services: on their own address, or else on the peer port."""
@@ -213,7 +213,7 @@ async def _bind(
             await asyncio.sleep(_BIND_RETRY_INTERVAL_S)
 
 
-def _read_key_pair(tls: TlsSettings) -> tuple[bytes, bytes] | None:
+def read_key_pair(tls: TlsSettings) -> tuple[bytes, bytes] | None:
     """Return the private key and the certificate chain, or None without TLS."""
     if not tls.enabled or tls.cert_file is None or tls.key_file is None:
         return None

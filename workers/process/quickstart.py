@@ -172,19 +172,14 @@ class Quickstart:
             time.sleep(0.5)
 
     def _print_addresses(self, seconds: float) -> None:
-        node = self._api_get("node")
-        runs = f"{node['temporal_ui']}/namespaces/{node['namespace']}/workflows" if node["temporal_ui"] else ""
         for app in self._api_get("apps")["apps"]:
             for component, address in app["addresses"].items():
                 print(f"  {app['name']}/{component}:".ljust(24) + address)
-            if runs and (run := app["deployment"]):
-                print(
-                    f"  {app['name']}, last run:".ljust(24) + f"{runs}/{run['workflow_id']}/{run['run_id']}/timeline"
-                )
         base_url, token = self._read_address(), self._read_data_file("token")
         print(f"  {'Web console:'.ljust(22)}{describe_console_link(base_url, token)}")
         print(f"  {'API and docs:'.ljust(22)}{format_docs_url(base_url, token)}")
-        print(f"  {'Temporal web UI:'.ljust(22)}{runs}")
+        if self._api_get("node")["temporal_ui"]:
+            print(f"  {'Temporal web UI:'.ljust(22)}{self.cli_command} temporal ui")
         print(f"  {'Command line:'.ljust(22)}{self.cli_command} --help")
         print(f"Finished in {seconds:.0f} s, including node startup. Run `make down` to stop.", flush=True)
 

@@ -120,8 +120,7 @@ def _report(
     session: CliSession, run: dict[str, Any], describe: Callable[[dict[str, Any]], str], detach: bool
 ) -> None:
     if detach:
-        link = f" ({run['url']})" if run.get("url") else ""
-        return session.output.print_result(run, f"Started {run['workflow_id']}{link}.")
+        return session.output.print_result(run, f"Started {run['workflow_id']}.")
     outcome = follow_run(session, run)
     if session.output.json:
         return session.output.print_json(outcome.document())

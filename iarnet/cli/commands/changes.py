@@ -266,9 +266,8 @@ def _run_change(session: CliSession, app: str, verb: str, body: Any = None, *, d
 def report_outcome(session: CliSession, app: str, verb: str, run: dict[str, Any], *, detach: bool) -> None:
     """Follow a change unless `detach` is set, and print its result. Raises the error that it failed with."""
     if detach:
-        link = f" ({run['url']})" if run.get("url") else ""
         return session.output.print_result(
-            run, f"Started {run['workflow_id']}{link}. Follow it with `iarnet events {app} -f`."
+            run, f"Started {run['workflow_id']}. Follow it with `iarnet events {app} -f`."
         )
     try:
         outcome = follow_run(session, run)

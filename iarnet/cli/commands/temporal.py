@@ -1,28 +1,81 @@
 """The `temporal` commands."""
 
-from typing import Annotated
+import html
+import socket
+import time
+import webbrowser
+from contextlib import suppress
+from pathlib import Path
+from tempfile import NamedTemporaryFile
+from typing import Annotated, Any
+from urllib.parse import urlsplit
 
 import typer
 
 from iarnet.cli.session import get_session
 from iarnet.cli.temporal_profile import find_config_file, write_profile
-from iarnet.errors import InvalidInput
+from iarnet.errors import NodeUnreachable
+
+_CONNECT_TIMEOUT_S = 5.0
+_BROWSER_START_S = 10.0
 
 
 def set_up_temporal(
     ctx: typer.Context,
     profile: Annotated[str, typer.Option(metavar="NAME", help="The Temporal CLI profile to write.")] = "default",
 ) -> None:
-    """Write a Temporal CLI profile for this node."""
+    """Connect the Temporal CLI to this node. Only administrators of the node can.
+
+    It writes a profile to TEMPORAL_CONFIG_FILE, or else to the Temporal CLI's default configuration file. The
+    profile's key is valid for 90 days, or until your session or API token ends.
+    """
     session = get_session(ctx)
     client = session.client
-    if client.session:
-        hint = "Pass an API token from `iarnet tokens create` with --token, or use `--context local`."
-        raise InvalidInput("The Temporal CLI cannot renew the token of a session.", where="--token", hint=hint)
-    found = client.get("codec")
+    settings = client.post("temporal", "profile")
+    expires_at = settings.pop("expires_at")
+    _check_reachable(settings["address"])
+    tls: dict[str, Any] = {"disabled": not client.address.startswith("https:")}
+    if client.ca_file and not tls["disabled"]:
+        tls["server_ca_cert_path"] = str(client.ca_file.absolute())
     file = find_config_file(session.environ)
-    write_profile(file, profile, address=found["address"], namespace=found["namespace"])
+    write_profile(file, profile, {**settings, "tls": tls})
     option = "" if profile == "default" else f" --profile {profile}"
-    lines = [f"Wrote the profile {profile!r} to {file}. Try: temporal workflow list{option}"]
-    result = {"file": str(file), "profile": profile, "ui": found["ui"]}
-    session.output.print_result(result, "\n".join(lines))
+    session.output.print_result(
+        {"file": str(file), "profile": profile, "address": settings["address"], "expires_at": expires_at},
+        f"Wrote the profile {profile!r} to {file}. It expires on {expires_at[:10]}.\n"
+        f"Try: temporal workflow list{option}",
+    )
+
+
+def open_web_ui(
+    ctx: typer.Context,
+    workflow_id: Annotated[str, typer.Argument(metavar="[WORKFLOW_ID]", help="For example, change.shop.")] = "",
+    run_id: Annotated[str, typer.Argument(metavar="[RUN_ID]", help="Defaults to the latest run.")] = "",
+) -> None:
+    """Print a link to Temporal's web UI, and open it if the output is a terminal.
+
+    Only administrators of the node get a link. It gives full control of the node for eight hours, so keep it secret.
+    """
+    session = get_session(ctx)
+    link = session.client.post("temporal", "link", body={"workflow_id": workflow_id, "run_id": run_id})
+    session.output.print_result(link, link["url"])
+    if session.output.out.is_terminal and not session.output.json:
+        _open_privately(link["url"])
+
+
+def _open_privately(url: str) -> None:
+    """Open a link through a private file, because every local user can read a browser's arguments."""
+    # Sandboxed browsers can read neither /tmp nor hidden directories.
+    with suppress(OSError), NamedTemporaryFile("w", prefix="iarnet-", suffix=".html", dir=Path.home()) as page:
+        print(f'<meta http-equiv="refresh" content="0; url={html.escape(url)}">', file=page, flush=True)
+        if webbrowser.open(Path(page.name).as_uri()):
+            time.sleep(_BROWSER_START_S)
+
+
+def _check_reachable(address: str) -> None:
+    parts = urlsplit(f"//{address}")
+    try:
+        socket.create_connection((parts.hostname, parts.port or 0), _CONNECT_TIMEOUT_S).close()
+    except OSError as error:
+        hint = "Publish or forward this port as you do the API's, or set temporal.advertise_addr on the node."
+        raise NodeUnreachable(f"Cannot reach the node's Temporal port: {error}.", where=address, hint=hint) from error

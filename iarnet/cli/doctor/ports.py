@@ -36,11 +36,11 @@ def _required_ports(machine: DoctorCheckContext) -> Iterator[_Port]:
     if grpc := settings.peer_address:
         grpc_note = "gRPC starts once the port is free. "
         yield _Port("gRPC port", grpc.host, grpc.port, "peer_listen_addr", "warn", grpc_note)
-    if not settings.temporal.address:
-        temporal_note = "No action is required: a free port is used instead. "
-        temporal = settings.temporal
-        yield _Port("Temporal port", "127.0.0.1", temporal.port, "temporal.port", "warn", temporal_note)
-        yield _Port("Temporal UI port", "127.0.0.1", temporal.ui_port, "temporal.ui_port", "warn", temporal_note)
+    host, temporal = settings.api_address.host, settings.temporal
+    temporal_note = "No action is required: a free port is used instead. "
+    yield _Port("Temporal port", host, temporal.port, "temporal.port", "warn", temporal_note)
+    if temporal.has_ui:
+        yield _Port("Temporal UI port", host, temporal.ui_port, "temporal.ui_port", "warn", temporal_note)
     if settings.gateway.enabled and settings.docker.host_network:
         host, gateway, gateway_note = (
             settings.docker.publish_address,

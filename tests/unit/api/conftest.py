@@ -124,7 +124,6 @@ async def api_context(tmp_path: Path) -> AsyncIterator[ApiContext]:
         analyze=analyze,
         list_refs=list_refs,
         gateway=RecordingGateway(store),
-        temporal_ui="http://127.0.0.1:8233",
         allowed_hosts=("Node.example.com", ""),
     )
     yield add_task_service(context, tmp_path)

@@ -182,7 +182,7 @@ async def test_user_gets_nothing_that_is_derived_from_the_token(
     visits = [await anonymous_client.get("/docs", params={"token": each}) for each in (TOKEN, token)]
     assert visits[0].headers["set-cookie"] != visits[1].headers["set-cookie"]
     assert (await anonymous_client.get("/openapi.json")).status_code == 200
-    assert (await anonymous_client.get("/api/v1/codec", headers=bearer(token))).status_code == 403
+    assert (await anonymous_client.post("/api/v1/temporal/profile", headers=bearer(token))).status_code == 403
 
 
 async def test_binding_does_not_redirect_an_administrator(api_context: ApiContext, client: httpx.AsyncClient) -> None:

@@ -44,6 +44,7 @@ const PAGE_ACTIONS: readonly (readonly [pattern: string, action: Action])[] = [
   ["/access/bindings", "binding.read"],
   ["/access/tokens", "account.read"],
   ["/access/*", "role.read"],
+  ["/temporal", "temporal.access"],
   ["/audit", "audit.read"],
 ];
 

@@ -5408,27 +5408,7 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
-    "/api/v1/codec": {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        /**
-         * Get the settings for Temporal's tools
-         * @description Return Temporal's address as the node sees it, and the paths of the codec server for the CLI and the web UI.
-         */
-        get: operations["getCodecSettings"];
-        put?: never;
-        post?: never;
-        delete?: never;
-        options?: never;
-        head?: never;
-        patch?: never;
-        trace?: never;
-    };
-    "/api/v1/codec/encode": {
+    "/api/v1/temporal/link": {
         parameters: {
             query?: never;
             header?: never;
@@ -5438,17 +5418,17 @@ export interface paths {
         get?: never;
         put?: never;
         /**
-         * Encrypt payloads
-         * @description Encrypt payloads. Each is valid as the input of one start, signal or update within five minutes.
+         * Create a link to Temporal's web UI
+         * @description Return a link that is valid for eight hours, or until the caller's session or API token ends.
          */
-        post: operations["encodePayloads"];
+        post: operations["createTemporalLink"];
         delete?: never;
         options?: never;
         head?: never;
         patch?: never;
         trace?: never;
     };
-    "/api/v1/codec/decode": {
+    "/api/v1/temporal/profile": {
         parameters: {
             query?: never;
             header?: never;
@@ -5458,10 +5438,10 @@ export interface paths {
         get?: never;
         put?: never;
         /**
-         * Decrypt payloads
-         * @description Decrypt payloads. Those that this installation did not encrypt are returned as they are.
+         * Create the settings for Temporal's CLI
+         * @description Return settings with a key that is valid for 90 days, or until the caller's session or API token ends.
          */
-        post: operations["decodePayloads"];
+        post: operations["createTemporalProfile"];
         delete?: never;
         options?: never;
         head?: never;
@@ -6468,7 +6448,7 @@ export interface components {
          *       "app": "shop",
          *       "follow": "/api/v1/runs/change.shop/019a9f6e-5f0a-7c0e-8a57-0d7f3b1c2d4e",
          *       "run_id": "019a9f6e-5f0a-7c0e-8a57-0d7f3b1c2d4e",
-         *       "url": "http://127.0.0.1:8233/namespaces/iarnet/workflows/change.shop/019a9f6e-5f0a-7c0e-8a57-0d7f3b1c2d4e/history",
+         *       "url": "http://localhost:8083/ui/temporal?workflow_id=change.shop&run_id=019a9f6e-5f0a-7c0e-8a57-0d7f3b1c2d4e",
          *       "workflow_id": "change.shop"
          *     }
          */
@@ -8037,7 +8017,7 @@ export interface components {
              */
             groups: string[];
             /** Actions */
-            actions: ("account.manage" | "account.read" | "alert.manage" | "alert.read" | "alert.silence" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.discard" | "app.exec" | "app.move" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "backup.create" | "backup.manage" | "backup.manage_targets" | "backup.read" | "backup.restore" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.attach_resources" | "node.impersonate" | "node.manage_secrets" | "node.notify_private" | "node.prune" | "node.read" | "node.read_files" | "node.read_logs" | "node.store_backups" | "payload.decode" | "payload.encode" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "resource.bind" | "resource.configure" | "resource.create" | "resource.delete" | "resource.read" | "resource.rotate" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "service.call" | "service.expose" | "service.read" | "service.register" | "service.register_private" | "service.renew" | "service_config.read" | "service_config.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
+            actions: ("account.manage" | "account.read" | "alert.manage" | "alert.read" | "alert.silence" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.discard" | "app.exec" | "app.move" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "backup.create" | "backup.manage" | "backup.manage_targets" | "backup.read" | "backup.restore" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.attach_resources" | "node.impersonate" | "node.manage_secrets" | "node.notify_private" | "node.prune" | "node.read" | "node.read_files" | "node.read_logs" | "node.store_backups" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "resource.bind" | "resource.configure" | "resource.create" | "resource.delete" | "resource.read" | "resource.rotate" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "service.call" | "service.expose" | "service.read" | "service.register" | "service.register_private" | "service.renew" | "service_config.read" | "service_config.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "temporal.access" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
             /**
              * Projects
              * @example {
@@ -8047,7 +8027,7 @@ export interface components {
              *     }
              */
             projects: {
-                [key: string]: ("account.manage" | "account.read" | "alert.manage" | "alert.read" | "alert.silence" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.discard" | "app.exec" | "app.move" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "backup.create" | "backup.manage" | "backup.manage_targets" | "backup.read" | "backup.restore" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.attach_resources" | "node.impersonate" | "node.manage_secrets" | "node.notify_private" | "node.prune" | "node.read" | "node.read_files" | "node.read_logs" | "node.store_backups" | "payload.decode" | "payload.encode" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "resource.bind" | "resource.configure" | "resource.create" | "resource.delete" | "resource.read" | "resource.rotate" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "service.call" | "service.expose" | "service.read" | "service.register" | "service.register_private" | "service.renew" | "service_config.read" | "service_config.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
+                [key: string]: ("account.manage" | "account.read" | "alert.manage" | "alert.read" | "alert.silence" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.discard" | "app.exec" | "app.move" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "backup.create" | "backup.manage" | "backup.manage_targets" | "backup.read" | "backup.restore" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.attach_resources" | "node.impersonate" | "node.manage_secrets" | "node.notify_private" | "node.prune" | "node.read" | "node.read_files" | "node.read_logs" | "node.store_backups" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "resource.bind" | "resource.configure" | "resource.create" | "resource.delete" | "resource.read" | "resource.rotate" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "service.call" | "service.expose" | "service.read" | "service.register" | "service.register_private" | "service.renew" | "service_config.read" | "service_config.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "temporal.access" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
             };
             /** Expires At */
             expires_at: string | null;
@@ -8506,70 +8486,6 @@ export interface components {
          */
         ClaimSubmission: {
             spec: components["schemas"]["ClaimSpecInput"];
-        };
-        /**
-         * CodecPayload
-         * @description A Temporal payload in the JSON form of Protocol Buffers. `data` and the metadata values are in base64.
-         */
-        CodecPayload: {
-            /** Metadata */
-            metadata: {
-                [key: string]: string;
-            } | null;
-            /** Data */
-            data: string | null;
-        };
-        /**
-         * CodecPayloads
-         * @description The request and response of a codec server.
-         * @example {
-         *       "payloads": [
-         *         {
-         *           "data": "e30=",
-         *           "metadata": {
-         *             "encoding": "anNvbi9wbGFpbg=="
-         *           }
-         *         }
-         *       ]
-         *     }
-         */
-        CodecPayloads: {
-            /**
-             * Payloads
-             * @default []
-             */
-            payloads: components["schemas"]["CodecPayload"][];
-        };
-        /**
-         * CodecSettings
-         * @description Settings for Temporal's tools. `ui_codec_path` contains a key that decrypts, and is empty without a UI.
-         */
-        CodecSettings: {
-            /**
-             * Address
-             * @example 127.0.0.1:7233
-             */
-            address: string;
-            /**
-             * Namespace
-             * @example iarnet
-             */
-            namespace: string;
-            /**
-             * Codec Path
-             * @example /api/v1/codec
-             */
-            codec_path: string;
-            /**
-             * Ui
-             * @example http://127.0.0.1:8233
-             */
-            ui: string;
-            /**
-             * Ui Codec Path
-             * @example /api/v1/codec/ui/KEY
-             */
-            ui_codec_path: string;
         };
         /**
          * CommandBody
@@ -9069,7 +8985,7 @@ export interface components {
          * @example {
          *       "follow": "/api/v1/runs/change.shop/019a9f6e-5f0a-7c0e-8a57-0d7f3b1c2d4e",
          *       "run_id": "019a9f6e-5f0a-7c0e-8a57-0d7f3b1c2d4e",
-         *       "url": "http://127.0.0.1:8233/namespaces/iarnet/workflows/change.shop/019a9f6e-5f0a-7c0e-8a57-0d7f3b1c2d4e/history",
+         *       "url": "http://localhost:8083/ui/temporal?workflow_id=change.shop&run_id=019a9f6e-5f0a-7c0e-8a57-0d7f3b1c2d4e",
          *       "workflow_id": "change.shop"
          *     }
          */
@@ -14416,9 +14332,10 @@ export interface components {
         };
         /**
          * NodeIdentity
-         * @description Node identity. `owner` is the `iarnet.owner` label of its resources; `temporal_ui` may be empty.
+         * @description Node identity. `owner` is the `iarnet.owner` label of its resources.
          *
-         *     `id` is derived from the node's key, and is empty in a process that serves only the API.
+         *     `id` is derived from the node's key, and is empty in a process that serves only the API. `temporal_ui` is the
+         *     console's page that opens Temporal's web UI, and is empty unless the caller may use it.
          */
         NodeIdentity: {
             /** Id */
@@ -15624,7 +15541,7 @@ export interface components {
          *       "expires_at": "2026-12-27T18:00:00Z",
          *       "follow": "/api/v1/runs/change.shop/019a9f6e-5f0a-7c0e-8a57-0d7f3b1c2d4e",
          *       "run_id": "019a9f6e-5f0a-7c0e-8a57-0d7f3b1c2d4e",
-         *       "url": "http://127.0.0.1:8233/namespaces/iarnet/workflows/change.shop/019a9f6e-5f0a-7c0e-8a57-0d7f3b1c2d4e/history",
+         *       "url": "http://localhost:8083/ui/temporal?workflow_id=change.shop&run_id=019a9f6e-5f0a-7c0e-8a57-0d7f3b1c2d4e",
          *       "workflow_id": "change.shop"
          *     }
          */
@@ -18036,7 +17953,7 @@ export interface components {
          *       "description": "Retrying deployment shop.4 (deploy).",
          *       "follow": "/api/v1/runs/change.shop/019a9f6e-5f0a-7c0e-8a57-0d7f3b1c2d4e",
          *       "run_id": "019a9f6e-5f0a-7c0e-8a57-0d7f3b1c2d4e",
-         *       "url": "http://127.0.0.1:8233/namespaces/iarnet/workflows/change.shop/019a9f6e-5f0a-7c0e-8a57-0d7f3b1c2d4e/history",
+         *       "url": "http://localhost:8083/ui/temporal?workflow_id=change.shop&run_id=019a9f6e-5f0a-7c0e-8a57-0d7f3b1c2d4e",
          *       "workflow_id": "change.shop"
          *     }
          */
@@ -18389,7 +18306,7 @@ export interface components {
             /** Roles */
             roles: components["schemas"]["RoleView"][];
             /** Member Actions */
-            member_actions: ("account.manage" | "account.read" | "alert.manage" | "alert.read" | "alert.silence" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.discard" | "app.exec" | "app.move" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "backup.create" | "backup.manage" | "backup.manage_targets" | "backup.read" | "backup.restore" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.attach_resources" | "node.impersonate" | "node.manage_secrets" | "node.notify_private" | "node.prune" | "node.read" | "node.read_files" | "node.read_logs" | "node.store_backups" | "payload.decode" | "payload.encode" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "resource.bind" | "resource.configure" | "resource.create" | "resource.delete" | "resource.read" | "resource.rotate" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "service.call" | "service.expose" | "service.read" | "service.register" | "service.register_private" | "service.renew" | "service_config.read" | "service_config.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
+            member_actions: ("account.manage" | "account.read" | "alert.manage" | "alert.read" | "alert.silence" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.discard" | "app.exec" | "app.move" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "backup.create" | "backup.manage" | "backup.manage_targets" | "backup.read" | "backup.restore" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.attach_resources" | "node.impersonate" | "node.manage_secrets" | "node.notify_private" | "node.prune" | "node.read" | "node.read_files" | "node.read_logs" | "node.store_backups" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "resource.bind" | "resource.configure" | "resource.create" | "resource.delete" | "resource.read" | "resource.rotate" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "service.call" | "service.expose" | "service.read" | "service.register" | "service.register_private" | "service.renew" | "service_config.read" | "service_config.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "temporal.access" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
             /** Permissions */
             permissions: components["schemas"]["PermissionView"][];
         };
@@ -18411,9 +18328,9 @@ export interface components {
              *       "logs.read"
              *     ]
              */
-            project_actions: ("account.manage" | "account.read" | "alert.manage" | "alert.read" | "alert.silence" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.discard" | "app.exec" | "app.move" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "backup.create" | "backup.manage" | "backup.manage_targets" | "backup.read" | "backup.restore" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.attach_resources" | "node.impersonate" | "node.manage_secrets" | "node.notify_private" | "node.prune" | "node.read" | "node.read_files" | "node.read_logs" | "node.store_backups" | "payload.decode" | "payload.encode" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "resource.bind" | "resource.configure" | "resource.create" | "resource.delete" | "resource.read" | "resource.rotate" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "service.call" | "service.expose" | "service.read" | "service.register" | "service.register_private" | "service.renew" | "service_config.read" | "service_config.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
+            project_actions: ("account.manage" | "account.read" | "alert.manage" | "alert.read" | "alert.silence" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.discard" | "app.exec" | "app.move" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "backup.create" | "backup.manage" | "backup.manage_targets" | "backup.read" | "backup.restore" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.attach_resources" | "node.impersonate" | "node.manage_secrets" | "node.notify_private" | "node.prune" | "node.read" | "node.read_files" | "node.read_logs" | "node.store_backups" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "resource.bind" | "resource.configure" | "resource.create" | "resource.delete" | "resource.read" | "resource.rotate" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "service.call" | "service.expose" | "service.read" | "service.register" | "service.register_private" | "service.renew" | "service_config.read" | "service_config.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "temporal.access" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
             /** All Projects Actions */
-            all_projects_actions: ("account.manage" | "account.read" | "alert.manage" | "alert.read" | "alert.silence" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.discard" | "app.exec" | "app.move" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "backup.create" | "backup.manage" | "backup.manage_targets" | "backup.read" | "backup.restore" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.attach_resources" | "node.impersonate" | "node.manage_secrets" | "node.notify_private" | "node.prune" | "node.read" | "node.read_files" | "node.read_logs" | "node.store_backups" | "payload.decode" | "payload.encode" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "resource.bind" | "resource.configure" | "resource.create" | "resource.delete" | "resource.read" | "resource.rotate" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "service.call" | "service.expose" | "service.read" | "service.register" | "service.register_private" | "service.renew" | "service_config.read" | "service_config.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
+            all_projects_actions: ("account.manage" | "account.read" | "alert.manage" | "alert.read" | "alert.silence" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.discard" | "app.exec" | "app.move" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "backup.create" | "backup.manage" | "backup.manage_targets" | "backup.read" | "backup.restore" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.attach_resources" | "node.impersonate" | "node.manage_secrets" | "node.notify_private" | "node.prune" | "node.read" | "node.read_files" | "node.read_logs" | "node.store_backups" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "resource.bind" | "resource.configure" | "resource.create" | "resource.delete" | "resource.read" | "resource.rotate" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "service.call" | "service.expose" | "service.read" | "service.register" | "service.register_private" | "service.renew" | "service_config.read" | "service_config.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "temporal.access" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
         };
         /**
          * RollbackBody
@@ -18868,11 +18785,13 @@ export interface components {
         };
         /**
          * RunAccepted
-         * @description A started run. `url` opens it in the Temporal web UI; `follow` is the API path of its progress.
+         * @description A started run. `follow` is the API path of its progress.
+         *
+         *     `url` opens it in Temporal's web UI by way of the console, and is empty unless the caller may use that UI.
          * @example {
          *       "follow": "/api/v1/runs/change.shop/019a9f6e-5f0a-7c0e-8a57-0d7f3b1c2d4e",
          *       "run_id": "019a9f6e-5f0a-7c0e-8a57-0d7f3b1c2d4e",
-         *       "url": "http://127.0.0.1:8233/namespaces/iarnet/workflows/change.shop/019a9f6e-5f0a-7c0e-8a57-0d7f3b1c2d4e/history",
+         *       "url": "http://localhost:8083/ui/temporal?workflow_id=change.shop&run_id=019a9f6e-5f0a-7c0e-8a57-0d7f3b1c2d4e",
          *       "workflow_id": "change.shop"
          *     }
          */
@@ -20615,6 +20534,69 @@ export interface components {
             tasks: components["schemas"]["TaskUsage"][];
         };
         /**
+         * TemporalLink
+         * @description A link that signs a browser in to Temporal's web UI. It contains a key, so keep it secret.
+         */
+        TemporalLink: {
+            /**
+             * Url
+             * @example http://localhost:8233/iarnet-sign-in#key=KEY
+             */
+            url: string;
+            /**
+             * Expires At
+             * Format: date-time
+             * @example 2026-12-24T18:00:00Z
+             */
+            expires_at: string;
+        };
+        /**
+         * TemporalLinkRequest
+         * @description The page to open: a run, without `run_id` the workflow's latest run, and without both the list of workflows.
+         * @example {
+         *       "workflow_id": "change.shop"
+         *     }
+         */
+        TemporalLinkRequest: {
+            /**
+             * Workflow Id
+             * @default
+             */
+            workflow_id?: string;
+            /**
+             * Run Id
+             * @default
+             */
+            run_id?: string;
+        };
+        /**
+         * TemporalProfile
+         * @description The settings of a Temporal client. It must use TLS if the API does.
+         */
+        TemporalProfile: {
+            /**
+             * Address
+             * @example localhost:7233
+             */
+            address: string;
+            /**
+             * Namespace
+             * @example iarnet
+             */
+            namespace: string;
+            /**
+             * Api Key
+             * @example iarnet_temporal_KEY
+             */
+            api_key: string;
+            /**
+             * Expires At
+             * Format: date-time
+             * @example 2026-12-24T18:00:00Z
+             */
+            expires_at: string;
+        };
+        /**
          * ThresholdCondition
          * @description A metric is greater than `above`, or less than `below`. Exactly one of them is set.
          */
@@ -20735,7 +20717,7 @@ export interface components {
              * Actions
              * @default []
              */
-            actions: ("account.manage" | "account.read" | "alert.manage" | "alert.read" | "alert.silence" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.discard" | "app.exec" | "app.move" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "backup.create" | "backup.manage" | "backup.manage_targets" | "backup.read" | "backup.restore" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.attach_resources" | "node.impersonate" | "node.manage_secrets" | "node.notify_private" | "node.prune" | "node.read" | "node.read_files" | "node.read_logs" | "node.store_backups" | "payload.decode" | "payload.encode" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "resource.bind" | "resource.configure" | "resource.create" | "resource.delete" | "resource.read" | "resource.rotate" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "service.call" | "service.expose" | "service.read" | "service.register" | "service.register_private" | "service.renew" | "service_config.read" | "service_config.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
+            actions: ("account.manage" | "account.read" | "alert.manage" | "alert.read" | "alert.silence" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.discard" | "app.exec" | "app.move" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "backup.create" | "backup.manage" | "backup.manage_targets" | "backup.read" | "backup.restore" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.attach_resources" | "node.impersonate" | "node.manage_secrets" | "node.notify_private" | "node.prune" | "node.read" | "node.read_files" | "node.read_logs" | "node.store_backups" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "resource.bind" | "resource.configure" | "resource.create" | "resource.delete" | "resource.read" | "resource.rotate" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "service.call" | "service.expose" | "service.read" | "service.register" | "service.register_private" | "service.renew" | "service_config.read" | "service_config.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "temporal.access" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
         };
         /**
          * Topology
@@ -21951,7 +21933,7 @@ export interface components {
              * Actions
              * @default []
              */
-            actions?: ("account.manage" | "account.read" | "alert.manage" | "alert.read" | "alert.silence" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.discard" | "app.exec" | "app.move" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "backup.create" | "backup.manage" | "backup.manage_targets" | "backup.read" | "backup.restore" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.attach_resources" | "node.impersonate" | "node.manage_secrets" | "node.notify_private" | "node.prune" | "node.read" | "node.read_files" | "node.read_logs" | "node.store_backups" | "payload.decode" | "payload.encode" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "resource.bind" | "resource.configure" | "resource.create" | "resource.delete" | "resource.read" | "resource.rotate" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "service.call" | "service.expose" | "service.read" | "service.register" | "service.register_private" | "service.renew" | "service_config.read" | "service_config.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
+            actions?: ("account.manage" | "account.read" | "alert.manage" | "alert.read" | "alert.silence" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.discard" | "app.exec" | "app.move" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "backup.create" | "backup.manage" | "backup.manage_targets" | "backup.read" | "backup.restore" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.attach_resources" | "node.impersonate" | "node.manage_secrets" | "node.notify_private" | "node.prune" | "node.read" | "node.read_files" | "node.read_logs" | "node.store_backups" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "resource.bind" | "resource.configure" | "resource.create" | "resource.delete" | "resource.read" | "resource.rotate" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "service.call" | "service.expose" | "service.read" | "service.register" | "service.register_private" | "service.renew" | "service_config.read" | "service_config.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "temporal.access" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
         };
         /**
          * PlacementConstraints
@@ -22386,39 +22368,6 @@ export interface components {
              *     }
              */
             container: components["schemas"]["TaskSpecInput"];
-        };
-        /**
-         * CodecPayloads
-         * @description The request and response of a codec server.
-         * @example {
-         *       "payloads": [
-         *         {
-         *           "data": "e30=",
-         *           "metadata": {
-         *             "encoding": "anNvbi9wbGFpbg=="
-         *           }
-         *         }
-         *       ]
-         *     }
-         */
-        CodecPayloadsInput: {
-            /**
-             * Payloads
-             * @default []
-             */
-            payloads?: components["schemas"]["CodecPayloadInput"][];
-        };
-        /**
-         * CodecPayload
-         * @description A Temporal payload in the JSON form of Protocol Buffers. `data` and the metadata values are in base64.
-         */
-        CodecPayloadInput: {
-            /** Metadata */
-            metadata?: {
-                [key: string]: string;
-            } | null;
-            /** Data */
-            data?: string | null;
         };
         /**
          * AuditCheckpoint
@@ -33337,7 +33286,39 @@ export interface operations {
             };
         };
     };
-    getCodecSettings: {
+    createTemporalLink: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["TemporalLinkRequest"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["TemporalLink"];
+                };
+            };
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemDetails"];
+                };
+            };
+        };
+    };
+    createTemporalProfile: {
         parameters: {
             query?: never;
             header?: never;
@@ -33352,71 +33333,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["CodecSettings"];
-                };
-            };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
-        };
-    };
-    encodePayloads: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        requestBody: {
-            content: {
-                "application/json": components["schemas"]["CodecPayloadsInput"];
-            };
-        };
-        responses: {
-            /** @description Successful Response */
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/json": components["schemas"]["CodecPayloads"];
-                };
-            };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
-        };
-    };
-    decodePayloads: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        requestBody: {
-            content: {
-                "application/json": components["schemas"]["CodecPayloadsInput"];
-            };
-        };
-        responses: {
-            /** @description Successful Response */
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/json": components["schemas"]["CodecPayloads"];
+                    "application/json": components["schemas"]["TemporalProfile"];
                 };
             };
             default: {

@@ -2,7 +2,7 @@ import { useQuery } from "@tanstack/react-query";
 import { FolderGit2, Plus } from "lucide-react";
 import { Link } from "react-router";
 import { Can } from "@/access";
-import { Button, Card, EmptyState, Page, PageHeader } from "@/components";
+import { Button, Card, EmptyState, Page, PageHeader, TemporalLink } from "@/components";
 import { HostCard } from "@/features/host/HostCard";
 import { RecentTasksCard } from "@/features/tasks/RecentTasksCard";
 import { CapacityCard } from "./CapacityCard";
@@ -30,7 +30,16 @@ export default function OverviewPage() {
   );
   return (
     <Page>
-      <PageHeader title={t("title")} description={t("description")} actions={!isEmpty && importButton} />
+      <PageHeader
+        title={t("title")}
+        description={t("description")}
+        actions={
+          <>
+            <TemporalLink />
+            {!isEmpty && importButton}
+          </>
+        }
+      />
       {isEmpty && (
         <Card>
           <EmptyState
