@@ -46,7 +46,8 @@ ENV IARNET_TASKS__PROCESS__ENABLED=false
 # The node reads config.yaml from its working directory.
 WORKDIR /
 VOLUME /var/lib/iarnet
-EXPOSE 8083 50051
+# The API, gRPC, and the node's authenticating proxies for Temporal's CLI and web UI.
+EXPOSE 8083 50051 7233 8233
 # The default user is root because of the Docker socket. The Kubernetes manifests select the user 10001.
 ENTRYPOINT ["tini", "--", "iarnet"]
 CMD ["up"]

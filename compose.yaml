@@ -10,8 +10,14 @@ services:
     hostname: iarnet
     environment:
       IARNET_LOGGING__LEVEL: ${LOG_LEVEL:-info}
+      IARNET_TEMPORAL__PORT: ${TEMPORAL_PORT:-7233}
+      IARNET_TEMPORAL__UI_PORT: ${TEMPORAL_UI_PORT:-8233}
     # The API has no TLS by default, so it is published on loopback only.
-    ports: ["127.0.0.1:${API_PORT:-8083}:8083"]
+    ports:
+      - 127.0.0.1:${API_PORT:-8083}:8083
+      # The node's proxies for Temporal's CLI and web UI, which admit only administrators.
+      - 127.0.0.1:${TEMPORAL_PORT:-7233}:${TEMPORAL_PORT:-7233}
+      - 127.0.0.1:${TEMPORAL_UI_PORT:-8233}:${TEMPORAL_UI_PORT:-8233}
     volumes:
       - data:/var/lib/iarnet
       - ${DOCKER_SOCKET:-/var/run/docker.sock}:/var/run/docker.sock

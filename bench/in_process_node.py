@@ -18,6 +18,7 @@ from iarnet.config.settings import Settings
 from iarnet.config.tasks import ProcessTaskSettings, TaskSettings, VmTaskSettings
 from iarnet.providers.memory.provider import MemoryProvider
 from workers.node import run_node
+from workers.temporal.client import load_tls_config
 from workers.temporal.embedded_server import PROXIED_ADDRESS, open_temporal_sockets
 
 NODE = "bench"
@@ -114,5 +115,7 @@ async def run_in_process_node(
             server = json.loads((settings.data_dir / "temporal" / "temporal.json").read_text())
             proxy = stack.enter_context(open_temporal_sockets(settings.data_dir)).proxy
         address = temporal.address or PROXIED_ADDRESS
-        client = await Client.connect(address, namespace=temporal.namespace, http_connect_proxy_config=proxy)
+        client = await Client.connect(
+            address, namespace=temporal.namespace, tls=load_tls_config(temporal.tls), http_connect_proxy_config=proxy
+        )
         yield InProcessNode(http, client, calls, psutil.Process(server["pid"]) if server else None)

@@ -11,7 +11,7 @@ from bench.load_generator import LoadGenerator
 from bench.options import Options
 from bench.report import BenchmarkResult
 from bench.workflow_overhead import COMPONENTS, import_test_app
-from iarnet.config.sections import TemporalSettings
+from iarnet.config.settings import load_settings
 from tests.e2e.topology import Topology, run_topology
 
 REPETITIONS = 10
@@ -51,9 +51,8 @@ def _server_setups(shared: Topology) -> dict[str, dict[str, Any]]:
     setups: dict[str, dict[str, Any]] = {_BASELINE: {}}
     for database, name in (("half", "Temporal on PostgreSQL"), ("whole", "Temporal and store on PostgreSQL")):
         environment = shared.isolated_settings(database)
-        temporal = TemporalSettings(
-            address=environment["IARNET_TEMPORAL__ADDRESS"], namespace=environment["IARNET_TEMPORAL__NAMESPACE"]
-        )
+        temporal = load_settings(None, environment, {}, cwd=shared.directory).settings.temporal
+        temporal = temporal.model_copy(update={"port": 0})
         setups[name] = {"temporal": temporal}
         if database == "whole":
             setups[name]["database_url"] = environment["IARNET_DATABASE_URL"]

@@ -23,6 +23,9 @@ spec:
   ports:
     - {name: http, port: 8083, targetPort: http}
     - {name: grpc, port: 50051, targetPort: grpc}
+    # The node's proxies for Temporal's CLI and web UI, which admit only administrators.
+    - {name: temporal, port: 7233, targetPort: temporal}
+    - {name: temporal-ui, port: 8233, targetPort: temporal-ui}
 ---
 apiVersion: apps/v1
 kind: Deployment
@@ -60,6 +63,8 @@ spec:
           ports:
             - {name: http, containerPort: 8083}
             - {name: grpc, containerPort: 50051}
+            - {name: temporal, containerPort: 7233}
+            - {name: temporal-ui, containerPort: 8233}
           startupProbe:
             tcpSocket: {port: http}
             periodSeconds: 1

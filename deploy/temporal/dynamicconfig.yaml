@@ -1,4 +1,8 @@
-# Dynamic configuration for Temporal. The embedded server uses the same values.
+# Dynamic configuration for Temporal. The embedded server uses the same values, except for TLS.
+
+# Otherwise the membership ports accept any client, even if all other ports require a certificate.
+system.enableRingpopTLS:
+  - value: true
 
 # Without this a rate limit per shard (20 polls a second) adds about 50 ms to every dispatch.
 history.transferProcessorMaxPollRPS:

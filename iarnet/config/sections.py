@@ -224,6 +224,10 @@ class TemporalSettings(Value):
     namespace: str = Field(default="iarnet", pattern=r"^[A-Za-z0-9._-]{1,200}$", description="Temporal namespace")
     tls: TemporalTlsSettings = TemporalTlsSettings()
     api_key_file: FilePath | None = Field(default=None, description="file that contains an API key")
+    allow_unauthenticated: bool = Field(
+        default=False,
+        description="use an external server without mTLS or an API key; whoever reaches it controls the node",
+    )
     build_id: str = Field(
         default="",
         pattern=r"^(\d+(\.\d+){0,3})?$",
@@ -268,9 +272,17 @@ class TemporalSettings(Value):
         return self
 
     @model_validator(mode="after")
-    def _require_tls_for_key(self) -> Self:
+    def _require_credentials(self) -> Self:
         if self.api_key_file and not self.tls.enabled:
             raise ValueError("requires tls.enabled with api_key_file, so that the key is not sent in plaintext")
+        has_certificate = self.tls.enabled and self.tls.cert_file and self.tls.key_file
+        if self.address and not (has_certificate or self.api_key_file or self.allow_unauthenticated):
+            raise ValueError(
+                "requires mTLS (tls.enabled, tls.cert_file and tls.key_file) or api_key_file with address, because "
+                "whoever reaches the server controls the node; to accept that, set temporal.allow_unauthenticated"
+            )
+        if self.allow_unauthenticated and not self.address:
+            raise ValueError("requires address with allow_unauthenticated")
         return self
 
 

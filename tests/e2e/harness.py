@@ -8,7 +8,7 @@ import subprocess
 import sys
 import time
 import zlib
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass, field
 from functools import cached_property, partial
@@ -58,6 +58,13 @@ class Process(Protocol):
     def wait(self, timeout: float) -> int: ...
 
     def send_signal(self, number: int) -> None: ...
+
+
+def list_tls_options(settings: Mapping[str, str]) -> list[str]:
+    """Return the options with which Temporal's CLI connects as a node with these variables does."""
+    options = {"CA_FILE": "ca-path", "CERT_FILE": "cert-path", "KEY_FILE": "key-path", "SERVER_NAME": "server-name"}
+    values = {option: settings.get(f"IARNET_TEMPORAL__TLS__{key}") for key, option in options.items()}
+    return [f"--tls-{option}={value}" for option, value in values.items() if value]
 
 
 @dataclass
@@ -223,6 +230,7 @@ class NodeProcess:
 
     def temporal(self, *words: str, timeout_s: float = 60.0) -> CommandResult:
         """Run the Temporal CLI against this node's server."""
+        words = (*words, *list_tls_options(self.extra))
         done = subprocess.run(
             [PROGRAMS / "temporal", *words, "--address", self.temporal_address, "--namespace", self.namespace],
             # The developer's own profile must not apply.

@@ -29,6 +29,7 @@ from workers.temporal.client import connect_temporal
 
 pytestmark = [pytest.mark.slow, pytest.mark.e2e, pytest.mark.docker]
 
+OPT_OUT = {"ALLOW_UNAUTHENTICATED": "true"}
 ATTRIBUTES = {"IarnetApp", "IarnetNode", "IarnetCause", "IarnetRevision"}
 
 
@@ -91,7 +92,7 @@ def run_external_node(directory: Path, docker_url: str, postgresql: str, **tempo
 def test_creates_namespace_and_leaves_server_running(
     tmp_path: Path, repositories: Path, docker_url: str, temporal: Server, postgresql: str
 ) -> None:
-    with run_external_node(tmp_path, docker_url, postgresql, ADDRESS=temporal.address) as running:
+    with run_external_node(tmp_path, docker_url, postgresql, ADDRESS=temporal.address, **OPT_OUT) as running:
         found = temporal.cli("operator", "namespace", "describe", "--namespace", "iarnet")
         assert retention_days(found) == 30
         known = temporal.cli("operator", "search-attribute", "list", "--namespace", "iarnet")
@@ -123,12 +124,19 @@ def test_over_tls_with_a_client_certificate(
 
 
 def test_node_exits_when_temporal_is_unreachable(tmp_path: Path) -> None:
-    never = NodeProcess(tmp_path, "none", extra=variables({"ADDRESS": "127.0.0.1:1"}))
+    never = NodeProcess(tmp_path, "none", extra=variables({"ADDRESS": "127.0.0.1:1", **OPT_OUT}))
     done = never.cli("--json", "up", timeout_s=60)
     assert done.code == 1
     error = json.loads(done.err.splitlines()[-1])["error"]
     assert (error["code"], error["where"]) == ("PrerequisiteMissing", "temporal.address")
     assert error["message"] == "Cannot connect to Temporal at 127.0.0.1:1: connection refused."
+
+
+@pytest.mark.parametrize("tls", [{}, {"TLS__ENABLED": "true"}, {"TLS__CERT_FILE": "a.pem", "TLS__KEY_FILE": "a.key"}])
+def test_node_refuses_a_server_without_credentials(tmp_path: Path, tls: dict[str, str]) -> None:
+    done = NodeProcess(tmp_path, "none", extra=variables({"ADDRESS": "127.0.0.1:1", **tls})).cli("--json", "up")
+    error = json.loads(done.err.splitlines()[-1])["error"]
+    assert (error["code"], "temporal.allow_unauthenticated" in error["message"]) == ("InvalidConfig", True)
 
 
 async def test_classifies_connection_errors(tmp_path: Path, temporal: Server) -> None:
@@ -173,7 +181,7 @@ def check_life_cycle(running: NodeProcess, repositories: Path, docker_url: str, 
 
 
 async def get_connection_error(directory: Path, temporal: dict[str, str]) -> IarnetError:
-    environ = {**variables(temporal), "IARNET_DATA_DIR": str(directory)}
+    environ = {**variables(temporal | OPT_OUT), "IARNET_DATA_DIR": str(directory)}
     settings = load_settings(None, environ, {}, cwd=directory).settings
     with pytest.raises(IarnetError) as refused:
         async with connect_temporal(settings, "test@1"):

@@ -12,17 +12,21 @@ from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
+from urllib.parse import urlsplit
 
 import httpx
 import pytest
 import yaml
 
+from iarnet.config.settings import load_settings
 from tests.conftest import skip_missing
 from tests.contract.docker_engine import IMAGE, sweeping_client
 from tests.e2e.harness import NodeProcess, until
 from tests.e2e.repository import repository
+from tests.e2e.temporal_cli import Workstation
 from tests.e2e.topology import ROOT
 from tests.kubernetes_cluster import KubernetesCluster
+from tests.ports import find_free_port
 
 # The first test that needs the image builds it, which installs all dependencies.
 pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.timeout(1500)]
@@ -205,6 +209,7 @@ def test_compose_file_honors_the_log_level(image: str, docker_url: str, node_nam
         skip_missing(f"Docker Compose 5 ({done.stderr.strip()[-300:]})")
     (override := tmp_path / "override.yaml").write_text(json.dumps({"services": {"iarnet": {"image": image}}}))
     variables = {"LOG_LEVEL": "warning", "API_PORT": "0", "DOCKER_SOCKET": docker_url.removeprefix("unix://")}
+    variables |= {key: str(find_free_port()) for key in ("TEMPORAL_PORT", "TEMPORAL_UI_PORT")}
 
     def compose(*words: str) -> str:
         program = Path(done.stdout.splitlines()[-1]) / "docker-compose"
@@ -218,6 +223,12 @@ def test_compose_file_honors_the_log_level(image: str, docker_url: str, node_nam
         until(
             lambda: "active" in compose("exec", "-T", "iarnet", "iarnet", "providers", "ls"), "the engine is active"
         )
+        token = compose("exec", "-T", "iarnet", "cat", "/var/lib/iarnet/token").strip()
+        Workstation(tmp_path).set_up(f"http://{compose('port', 'iarnet', '8083').strip()}", token)
+        Workstation(tmp_path).temporal("workflow", "list")
+        link = urlsplit(compose("exec", "-T", "iarnet", "iarnet", "temporal", "ui").strip())
+        runs, key = f"http://{link.netloc}/api/v1/namespaces/iarnet/workflows", link.fragment.partition("key=")[2]
+        assert [httpx.get(runs, auth=("", each), trust_env=False).status_code for each in ("", key)] == [403, 200]
     finally:
         compose("down", "--volumes")
 
@@ -317,8 +328,8 @@ def test_replicas_share_an_external_temporal_and_postgresql(installation: Instal
     values = {
         "replicaCount": 2,
         "service": {"type": "NodePort"},
-        "external": {"temporalAddress": "temporal:7233", "existingSecret": "keys"},
-        "config": {"settings": {"git": {"allow_file": True}}},
+        "external": {"temporalAddress": "temporal:7233", "existingSecret": "keys", "temporalUiImage": ""},
+        "config": {"settings": {"temporal": {"allow_unauthenticated": True}, "git": {"allow_file": True}}},
     }
     installation.helm_upgrade(**values)
     first, second = map(installation.connect, pods := ("iarnet-0", "iarnet-1"))
@@ -346,6 +357,7 @@ def test_replicas_share_an_external_temporal_and_postgresql(installation: Instal
     [
         ("replicaCount=3", "Several replicas need a shared Temporal"),
         ("external.temporalAddress=temporal:7233", "Set both"),
+        ("external.temporalAddress=temporal:7233,external.existingSecret=keys", "Set external.temporalSecret"),
         ("ingress.enabled=true", "An Ingress needs a host"),
         ("config.settings.listen_addr=:1", "The chart sets listen_addr itself"),
         ("replicacount=3", "replicacount"),
@@ -391,3 +403,25 @@ def test_chart_routes_its_ingress_to_the_service() -> None:
     services = {each["metadata"]["name"]: each["spec"] for each in rendered if each and each["kind"] == "Service"}
     ports = {port["name"]: port["port"] for port in services[backend["name"]]["ports"]}
     assert (rule["host"], ports[backend["port"]["name"]]) == ("iarnet.example.com", 80)
+
+
+@pytest.mark.parametrize(("method", "file"), [("mtls", "tls.key"), ("apiKey", "api-key")])
+def test_chart_gives_only_the_node_credentials_for_temporal(method: str, file: str, tmp_path: Path) -> None:
+    programs = run(sys.executable, ROOT / "setup" / "machine.py", "kubernetes-helm").splitlines()[-1]
+    external = {"temporalAddress": "t:7233", "existingSecret": "keys", "temporalSecret": "t", "temporalAuth": method}
+    hosts = [{"host": "iarnet.example", "paths": [{"path": "/"}]}]
+    ingress = {"enabled": True, "hosts": hosts, "temporalUiHost": "runs.example", "tls": [{"secretName": "tls"}]}
+    (values := tmp_path / "values.yaml").write_text(json.dumps({"external": external, "ingress": ingress}))
+
+    text = run(Path(programs) / "helm", "template", CHART, "--values", values)
+
+    rendered = {each["kind"]: each for each in yaml.safe_load_all(text) if each}
+    node, ui = rendered["StatefulSet"]["spec"]["template"]["spec"]["containers"]
+    (tmp_path / "config.yaml").write_text(rendered["ConfigMap"]["data"]["config.yaml"])
+    environ = {each["name"]: each["value"] for each in node["env"] if "value" in each}
+    temporal = load_settings(None, environ, {}, cwd=tmp_path).settings.temporal
+    (mount,) = (each["mountPath"] for each in node["volumeMounts"] if each["name"] == "temporal")
+    assert (temporal.api_key_file or temporal.tls.key_file) == Path(mount, file)
+    assert temporal.ui_url == f"https://{rendered['Ingress']['spec']['rules'][-1]['host']}" == "https://runs.example"
+    assert {"name": "TEMPORAL_ADDRESS", "value": f"127.0.0.1:{temporal.port}"} in ui["env"]
+    assert "volumeMounts" not in ui

@@ -7,9 +7,10 @@ from urllib.parse import parse_qs, urlsplit
 
 import pytest
 
-from tests.e2e.harness import HTTP, NodeProcess
+from tests.e2e.harness import HTTP, NodeProcess, run_node
 from tests.e2e.repository import repository
 from tests.e2e.temporal_cli import Workstation
+from tests.integration.remote_engine import CertificateAuthority
 from tests.users import PASSWORD, add_user_over_http
 
 pytestmark = [pytest.mark.e2e, pytest.mark.docker]
@@ -114,3 +115,22 @@ def test_profile_and_link_survive_a_restart(running: NodeProcess, workstation: W
     workstation.temporal("workflow", "list")
     key = parse_qs(link.fragment)["key"][0]
     assert HTTP.get(f"http://{link.netloc}/api/v1/namespaces/iarnet/workflows", auth=("", key)).status_code == 200
+
+
+@pytest.mark.slow
+def test_both_proxies_use_the_certificate_of_the_api(
+    docker_url: str, workstation: Workstation, tmp_path: Path
+) -> None:
+    authority = CertificateAuthority()
+    for name, text in zip(("ca", "cert", "key"), (authority.pem, *authority.issue("node")), strict=True):
+        (tmp_path / name).write_text(text)
+    tls = {"IARNET_TLS__CERT_FILE": str(tmp_path / "cert"), "IARNET_TLS__KEY_FILE": str(tmp_path / "key")}
+    with run_node(tmp_path / "node", docker_url, IARNET_TLS__ENABLED="true", **tls) as node:
+        url = node.url.replace("localhost", "127.0.0.1")
+        login = workstation.run("iarnet", "login", url, "--token", "-", "--ca-file", "ca", stdin=node.token)
+        assert login.code == 0, login.err
+        assert workstation.iarnet("temporal", "setup").code == 0
+        workstation.temporal("workflow", "list")
+        link = workstation.iarnet("temporal", "ui").out.strip()
+        assert link.startswith("https://127.0.0.1:")
+        assert HTTP.get(link).status_code == 200

@@ -3,6 +3,7 @@
 The file's own commands and settings are used; only hosts, ports and paths are replaced.
 """
 
+import json
 import os
 import re
 import subprocess
@@ -18,7 +19,7 @@ import yaml
 from tests.conftest import skip_missing
 from tests.contract import postgres
 from tests.contract.docker_engine import sweeping_client
-from tests.e2e.harness import PROGRAMS, NodeProcess, until
+from tests.e2e.harness import PROGRAMS, NodeProcess, list_tls_options, until
 from tests.e2e.node_fork import exit_with_parent
 from tests.ports import find_free_port
 
@@ -74,7 +75,7 @@ class Topology:
         server = self.shared["IARNET_DATABASE_URL"].rpartition("/")[0]
         postgres.execute_sql(server, f"CREATE DATABASE {name}")
         return {
-            "IARNET_TEMPORAL__ADDRESS": self.temporal_address,
+            **{key: value for key, value in self.shared.items() if key.startswith("IARNET_TEMPORAL__")},
             "IARNET_TEMPORAL__NAMESPACE": name,
             "IARNET_DATABASE_URL": f"{server}/{name}",
         }
@@ -89,22 +90,28 @@ class Topology:
 
     def cli(self, *words: str) -> str:
         command = [str(PROGRAMS / "temporal"), *words, "--address", self.temporal_address, "--namespace", "iarnet"]
+        command += list_tls_options(self.shared)
         done = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
         assert done.returncode == 0, done.stderr
         return done.stdout
 
 
-def load_compose_file() -> dict[str, Any]:
-    """Load the Compose file with its variable defaults."""
+def load_compose_file(credentials: Path = Path("/credentials")) -> dict[str, Any]:
+    """Load the Compose file with its variable defaults, and with the credentials in another directory."""
     text = re.sub(r"\$\{\w+:-([^}]*)\}", r"\1", FILE.read_text())
-    found: dict[str, Any] = yaml.safe_load(text.replace("$$", "$"))
+    found: dict[str, Any] = yaml.safe_load(text.replace("$$", "$").replace("/credentials/", f"{credentials}/"))
     return found
 
 
 @contextmanager
 def run_topology(directory: Path, docker_url: str) -> Iterator[Topology]:
     """Start PostgreSQL and Temporal. Skips if they are unavailable, except in CI."""
-    services, programs = load_compose_file()["services"], _programs()
+    (credentials := directory / "credentials").mkdir(parents=True)
+    services, programs = load_compose_file(credentials)["services"], _programs("temporal")
+    _run_to_completion(
+        ["/bin/sh", str(ROOT / "deploy/temporal/create-credentials.sh"), str(credentials)], programs, {}
+    )
+    tls = {key: value for key, value in services["api"]["environment"].items() if "TEMPORAL__TLS" in key}
     with postgres.temporary_cluster() as url, ExitStack() as stack:
         host, port = "127.0.0.1", url.rsplit(":", 1)[1]
         schema = services["temporal-schema"]
@@ -123,7 +130,8 @@ def run_topology(directory: Path, docker_url: str) -> Iterator[Topology]:
             "DYNAMIC_CONFIG_FILE_PATH": _mounted(services["temporal"]),
         }
         address = f"{host}:{ports['FRONTEND_GRPC_PORT']}"
-        stack.enter_context(_running(directory / "temporal.log", programs, settings, lambda: _is_healthy(address)))
+        server = [programs / "temporal-server", "start"]
+        stack.enter_context(_running(server, directory / "temporal.log", settings, lambda: _is_healthy(address, tls)))
         postgres.execute_sql(url, "CREATE DATABASE iarnet")
         yield Topology(
             directory,
@@ -131,11 +139,25 @@ def run_topology(directory: Path, docker_url: str) -> Iterator[Topology]:
             address,
             {
                 "IARNET_TEMPORAL__ADDRESS": address,
+                **tls,
                 "IARNET_DATABASE_URL": f"{url}/iarnet",
                 "IARNET_SECRETS__KEY_FILE": str(directory / "secrets.key"),
                 "IARNET_TOKEN_FILE": str(directory / "token"),
             },
         )
+
+
+@contextmanager
+def run_ui_server(directory: Path, port: int, proxy_address: str) -> Iterator[None]:
+    """Run the service `temporal-ui`, with the configuration template that its image contains."""
+    program = _programs("temporal-ui") / "ui-server"
+    module = ["go", "mod", "download", "-json", "github.com/temporalio/ui-server/v2"]
+    root = json.loads(subprocess.check_output(module, cwd=ROOT / "setup" / "temporal-ui", timeout=600))["Dir"]
+    settings = load_compose_file()["services"]["temporal-ui"]["environment"]
+    settings |= {"TEMPORAL_ADDRESS": proxy_address, "TEMPORAL_UI_PORT": port}
+    argv, log = [program, "--root", root, "--env", "docker", "start"], directory / "ui.log"
+    with _running(argv, log, settings, lambda: "server started" in log.read_text()):
+        yield
 
 
 @contextmanager
@@ -155,8 +177,8 @@ def run_processes(docker_url: str, *processes: NodeProcess) -> Iterator[None]:
                 process.cleanup()
 
 
-def _programs() -> Path:
-    command = [sys.executable, str(ROOT / "setup" / "machine.py"), "temporal"]
+def _programs(name: str) -> Path:
+    command = [sys.executable, str(ROOT / "setup" / "machine.py"), name]
     done = subprocess.run(command, capture_output=True, text=True, timeout=1800, check=False)
     if done.returncode:
         skip_missing(f"Temporal's server: {done.stderr.strip()}")
@@ -185,12 +207,12 @@ def _run_to_completion(argv: list[str], programs: Path, settings: Mapping[str, A
 
 @contextmanager
 def _running(
-    log: Path, programs: Path, settings: Mapping[str, Any], is_healthy: Callable[[], bool]
+    argv: list[Any], log: Path, settings: Mapping[str, Any], is_healthy: Callable[[], bool]
 ) -> Iterator[None]:
     with log.open("ab") as output:
         process = subprocess.Popen(
-            [programs / "temporal-server", "start"],
-            env=_environment(programs, settings),
+            argv,
+            env=_environment(argv[0].parent, settings),
             stdin=subprocess.DEVNULL,
             stdout=output,
             stderr=output,
@@ -209,6 +231,14 @@ def _running(
         process.wait(30)
 
 
-def _is_healthy(address: str) -> bool:
-    command = [str(PROGRAMS / "temporal"), "operator", "cluster", "health", "--address", address]
+def _is_healthy(address: str, tls: Mapping[str, str]) -> bool:
+    command = [
+        str(PROGRAMS / "temporal"),
+        "operator",
+        "cluster",
+        "health",
+        "--address",
+        address,
+        *list_tls_options(tls),
+    ]
     return subprocess.run(command, capture_output=True, timeout=60, check=False).returncode == 0

@@ -96,7 +96,7 @@ async def _connect(
                 identity=identity,
                 data_converter=DATA_CONVERTER,
                 interceptors=interceptors,
-                tls=_tls_config(temporal.tls) if temporal.tls.enabled else False,
+                tls=load_tls_config(temporal.tls),
                 # For a nearby server, decompression takes longer than the transfer it saves.
                 grpc_compression=GrpcCompression.GZIP if temporal.tls.enabled else GrpcCompression.NONE,
                 api_key=_read_file("api_key_file", temporal.api_key_file).decode().strip() or None,
@@ -109,8 +109,9 @@ async def _connect(
     return TemporalConnection(client, sockets.ui if sockets else None)
 
 
-def _tls_config(tls: TemporalTlsSettings) -> TLSConfig:
-    return TLSConfig(
+def load_tls_config(tls: TemporalTlsSettings) -> TLSConfig | bool:
+    """Return the `tls` argument of `Client.connect`. Raises `InvalidConfig` if a file cannot be read."""
+    return tls.enabled and TLSConfig(
         domain=tls.server_name or None,
         server_root_ca_cert=_read_file("tls.ca_file", tls.ca_file) or None,
         client_cert=_read_file("tls.cert_file", tls.cert_file) or None,

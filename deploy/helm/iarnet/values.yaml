@@ -21,6 +21,8 @@ ingress:
   hosts: []
   # - host: iarnet.example.com
   #   paths: [{path: /, pathType: Prefix}]
+  # A host name of its own for Temporal's web UI.
+  temporalUiHost: ""
   tls: []
 
 resources:
@@ -43,6 +45,11 @@ persistence:
 external:
   # HOST:PORT of a Temporal frontend.
   temporalAddress: ""
+  # A Secret with the keys ca.crt, tls.crt and tls.key if temporalAuth is mtls, or api-key if it is apiKey.
+  temporalSecret: ""
+  temporalAuth: mtls
+  # Runs beside each node and serves Temporal's web UI through it. Empty disables the UI.
+  temporalUiImage: temporalio/ui:2.54.1
   # A Secret with the keys database-url (postgresql://...), secrets.key and token.
   existingSecret: ""
 

@@ -75,7 +75,12 @@ def test_all_checks_pass_on_complete_machine(run_doctor):
             "/no/qemu",
             "Install QEMU",
         ),
-        ({"temporal__address": "127.0.0.1:1"}, "temporal", "is unreachable", "`temporal.address`"),
+        (
+            {"temporal__address": "127.0.0.1:1", "temporal__allow_unauthenticated": True},
+            "temporal",
+            "is unreachable",
+            "`temporal.address`",
+        ),
         ({"docker__host": "unix:///no/docker.sock"}, "docker", "no engine is reachable", "`docker.host`"),
         ({"docker__host": "tcp://127.0.0.1:1"}, "docker", "no engine is reachable", "`docker.host`"),
         ({"database_url": "postgresql://ann:hunter2@127.0.0.1:1/x"}, "database", "is unreachable", "`database_url`"),

@@ -50,7 +50,11 @@ def test_documented_configuration_sets_the_durations(tmp_path):
 
 
 def test_worker_refuses_the_resources_section(tmp_path):
-    shared = {"IARNET_TEMPORAL__ADDRESS": "temporal:7233", "IARNET_DATABASE_URL": "postgresql://db/iarnet"}
+    shared = {
+        "IARNET_TEMPORAL__ADDRESS": "temporal:7233",
+        "IARNET_TEMPORAL__ALLOW_UNAUTHENTICATED": "true",
+        "IARNET_DATABASE_URL": "postgresql://db/iarnet",
+    }
     settings = load(tmp_path, "resources: {disk: false}", **shared).settings
     assert not apply_process_role(settings, "api").resources.disk
     with pytest.raises(InvalidConfig, match="`resources` has no effect"):

@@ -25,7 +25,17 @@ def tag(service: str) -> str:
 
 def test_it_is_a_compose_file() -> None:
     parsed = PyCompose.from_json(json.dumps(load_compose_file()))
-    assert set(SERVICES) == {"postgresql", "temporal-schema", "temporal", "temporal-ui", "api", "worker", "runner"}
+    assert set(SERVICES) == {
+        "credentials",
+        "temporal-proxy",
+        "postgresql",
+        "temporal-schema",
+        "temporal",
+        "temporal-ui",
+        "api",
+        "worker",
+        "runner",
+    }
     assert len(parsed) == len(SERVICES)
 
 
@@ -58,7 +68,7 @@ def test_temporal_and_its_ui_are_those_that_a_node_starts_itself() -> None:
 def test_temporal_is_tuned_as_the_one_that_a_node_starts_itself() -> None:
     config = yaml.safe_load((ROOT / "deploy" / "temporal" / "dynamicconfig.yaml").read_text())
     tuned = {f"{key}={json.dumps(value)}" for key, [each] in config.items() for value in each.values()}
-    assert tuned == set(embedded_server.DYNAMIC_CONFIG)
+    assert tuned == {*embedded_server.DYNAMIC_CONFIG, "system.enableRingpopTLS=true"}
 
 
 def test_postgresql_is_the_version_of_the_tests() -> None:
@@ -76,7 +86,7 @@ def settings_of(service: str, home: Path) -> Settings:
     return roles.apply_process_role(load_settings(None, {"HOME": str(home), **environ}, {}, cwd=home).settings, role)
 
 
-@pytest.mark.parametrize("service", ["api", "worker", "runner"])
+@pytest.mark.parametrize("service", ["api", "temporal-proxy", "worker", "runner"])
 def test_service_settings_are_valid(service: str, tmp_path: Path) -> None:
     settings = settings_of(service, tmp_path)
     assert settings.shares_store
@@ -105,6 +115,18 @@ def test_only_the_loopback_is_published() -> None:
     assert set(hosts) == {"127.0.0.1"}
 
 
+def test_there_is_no_default_password() -> None:
+    variables = [each for service in SERVICES.values() for each in service.get("environment", {}).items()]
+    assert [key for key, value in variables if re.search(r"(PASSWORD|PWD)=|//\w+:.*@", f"{key}={value}")] == []
+
+
+def test_ui_server_reaches_temporal_only_through_the_proxy() -> None:
+    ui = SERVICES["temporal-ui"]
+    assert (ui["environment"]["TEMPORAL_ADDRESS"], ui.keys() & {"ports", "volumes"}) == ("temporal-proxy:7233", set())
+    assert ui["image"] in (ROOT / "deploy" / "helm" / "iarnet" / "values.yaml").read_text()
+    assert f"ui-server/v2 v{tag('temporal-ui')}" in (ROOT / "setup" / "temporal-ui" / "go.mod").read_text()
+
+
 def test_image_copies_every_package() -> None:
     copied = re.findall(r"^COPY (\w+) \1$", (ROOT / "Dockerfile").read_text(), re.MULTILINE)
     packages = re.search(r"^packages = \[(.*)\]$", (ROOT / "pyproject.toml").read_text(), re.MULTILINE)
@@ -117,5 +139,7 @@ def test_services_share_the_settings_used_in_tests() -> None:
     keys = {"IARNET_TEMPORAL__ADDRESS", "IARNET_DATABASE_URL", "IARNET_SECRETS__KEY_FILE", "IARNET_TOKEN_FILE"}
     assert all(keys <= set(SERVICES[service]["environment"]) for service in ("api", "worker", "runner"))
     token, key = "IARNET_TOKEN_FILE", "IARNET_SECRETS__KEY_FILE"
-    files = {(s["environment"][token], s["environment"][key]) for s in SERVICES.values() if "build" in s}
+    files = {
+        (s["environment"][token], s["environment"][key]) for s in SERVICES.values() if "build" in s and "command" in s
+    }
     assert len(files) == 1

@@ -7390,7 +7390,6 @@ export interface components {
          *     Attributes:
          *         resource: Set if `app` is a managed resource.
          *         cause: Retention deletes only the backups with the cause `schedule`.
-         *         due_at: For a scheduled backup, its due time. Each due time has at most one backup.
          *         planned_parts: The number of parts without which it cannot succeed.
          *         node: The node that wrote it.
          *         repository_id: The ID of the restic repository; empty before anything was written.
@@ -7423,8 +7422,6 @@ export interface components {
              * @enum {string}
              */
             cause: "manual" | "schedule" | "upgrade" | "restore";
-            /** Due At */
-            due_at: string | null;
             /**
              * Status
              * @default running
@@ -7616,8 +7613,6 @@ export interface components {
             app: string;
             /** Project */
             project: string;
-            /** Last Due At */
-            last_due_at: string | null;
             /** Next Due At */
             next_due_at: string | null;
         };

@@ -22,6 +22,16 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- if and (gt (int .Values.replicaCount) 1) (not $external.temporalAddress) -}}
 {{- fail "Several replicas need a shared Temporal and PostgreSQL. Set external.temporalAddress and external.existingSecret, or set replicaCount to 1." -}}
 {{- end -}}
+{{- $temporal := default dict .Values.config.settings.temporal -}}
+{{- if and $external.temporalAddress (not (or $external.temporalSecret $temporal.allow_unauthenticated)) -}}
+{{- fail "Whoever reaches Temporal controls the node. Set external.temporalSecret, or accept that with config.settings.temporal.allow_unauthenticated=true." -}}
+{{- end -}}
+{{- if and $external.temporalSecret (not $external.temporalAddress) -}}
+{{- fail "The embedded Temporal needs no credentials. Set external.temporalAddress, or remove external.temporalSecret." -}}
+{{- end -}}
+{{- if or (hasKey $temporal "port") (hasKey $temporal "ui_port") -}}
+{{- fail "The chart sets Temporal's ports itself. Remove config.settings.temporal.port and ui_port." -}}
+{{- end -}}
 {{- if and .Values.ingress.enabled (not .Values.ingress.hosts) -}}
 {{- fail "An Ingress needs a host. Set ingress.hosts, or set ingress.enabled to false." -}}
 {{- end -}}
@@ -40,6 +50,18 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- if .Values.ingress.enabled -}}
 {{- range .Values.ingress.hosts }}{{ $hosts = append $hosts .host }}{{ end -}}
 {{- end -}}
+{{- $temporal := dict -}}
+{{- if .Values.external.temporalSecret -}}
+{{- if eq .Values.external.temporalAuth "apiKey" -}}
+{{- $temporal = dict "api_key_file" "/temporal/api-key" "tls" (dict "enabled" true) -}}
+{{- else -}}
+{{- $temporal = dict "tls" (dict "enabled" true "ca_file" "/temporal/ca.crt" "cert_file" "/temporal/tls.crt" "key_file" "/temporal/tls.key") -}}
+{{- end -}}
+{{- end -}}
+{{- if and .Values.ingress.enabled .Values.ingress.temporalUiHost -}}
+{{- $_ := set $temporal "ui_url" (printf "%s://%s" (ternary "http" "https" (empty .Values.ingress.tls)) .Values.ingress.temporalUiHost) -}}
+{{- end -}}
+{{- $_ := set $config "temporal" (mergeOverwrite $temporal (default dict $config.temporal)) -}}
 {{- $_ := set $config "allowed_hosts" $hosts -}}
 {{- $_ := set $config "mode" .Values.config.mode -}}
 {{- $_ := set $config "resource_limits" .Values.config.resourceLimits -}}

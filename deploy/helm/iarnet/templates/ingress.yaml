@@ -22,4 +22,13 @@ spec:
               service: {name: {{ include "iarnet.name" $ }}, port: {name: http}}
           {{- end }}
     {{- end }}
+    {{- with .Values.ingress.temporalUiHost }}
+    - host: {{ . | quote }}
+      http:
+        paths:
+          - path: /
+            pathType: Prefix
+            backend:
+              service: {name: {{ include "iarnet.name" $ }}, port: {name: temporal-ui}}
+    {{- end }}
 {{- end }}

@@ -9,3 +9,6 @@ spec:
   ports:
     - {name: http, port: {{ .Values.service.port }}, targetPort: http}
     - {name: grpc, port: {{ .Values.service.grpcPort }}, targetPort: grpc}
+    # The node's proxies for Temporal's CLI and web UI, which admit only administrators.
+    - {name: temporal, port: 7233, targetPort: temporal}
+    - {name: temporal-ui, port: 8233, targetPort: temporal-ui}

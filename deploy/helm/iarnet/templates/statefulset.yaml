@@ -1,5 +1,6 @@
 {{- $name := include "iarnet.name" . -}}
 {{- $external := .Values.external -}}
+{{- $hasUiServer := and $external.temporalAddress $external.temporalUiImage -}}
 {{- $image := printf "%s:%s" .Values.image.repository .Values.image.tag -}}
 # A StatefulSet, because a node's name must be permanent, and two processes must never open one data directory.
 apiVersion: apps/v1
@@ -70,9 +71,14 @@ spec:
             - name: IARNET_DATABASE_URL
               valueFrom: {secretKeyRef: {name: {{ $external.existingSecret | quote }}, key: database-url}}
             {{- end }}
+            {{- if $hasUiServer }}
+            - {name: IARNET_TEMPORAL__UI_UPSTREAM, value: "http://127.0.0.1:8234"}
+            {{- end }}
           ports:
             - {name: http, containerPort: 8083}
             - {name: grpc, containerPort: 50051}
+            - {name: temporal, containerPort: 7233}
+            - {name: temporal-ui, containerPort: 8233}
           startupProbe:
             tcpSocket: {port: http}
             periodSeconds: 1
@@ -100,7 +106,30 @@ spec:
             {{- if $external.existingSecret }}
             - {name: keys, mountPath: /keys, readOnly: true}
             {{- end }}
+            {{- if $external.temporalSecret }}
+            - {name: temporal, mountPath: /temporal, readOnly: true}
+            {{- end }}
+        {{- if $hasUiServer }}
+        # Other pods reach its port, so it has no credentials. It passes the key of each request to the node's proxy.
+        - name: temporal-ui
+          image: {{ $external.temporalUiImage | quote }}
+          env:
+            - {name: TEMPORAL_ADDRESS, value: "127.0.0.1:7233"}
+            - {name: TEMPORAL_UI_PORT, value: "8234"}
+            - {name: TEMPORAL_DISABLE_NEWS_FETCH, value: "true"}
+          resources:
+            requests: {cpu: 10m, memory: 32Mi}
+            limits: {memory: 256Mi}
+          securityContext:
+            runAsUser: 1000
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+        {{- end }}
       volumes:
+        {{- with $external.temporalSecret }}
+        - {name: temporal, secret: {secretName: {{ . | quote }}}}
+        {{- end }}
         - {name: config, configMap: {name: {{ $name }}}}
         - {name: tmp, emptyDir: {}}
         {{- if $external.existingSecret }}
