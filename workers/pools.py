@@ -14,6 +14,7 @@ from temporalio.client import Client
 from temporalio.worker import Worker
 
 from activities.errors import ActivityFailureInterceptor
+from activities.event_deduplication import EventDeduplicationInterceptor
 from activities.options import SHARED_TASK_QUEUE, build_task_queue, node_task_queue, provider_watch_task_queue
 from iarnet.secrets.base import SecretStore
 from workers.temporal import versioning
@@ -50,7 +51,7 @@ def create_workers(
     pinned to the version they started on; the node's own queues are never versioned.
     """
     common: dict[str, Any] = {
-        "interceptors": [ActivityFailureInterceptor(secrets), WorkflowFailureInterceptor()],
+        "interceptors": [ActivityFailureInterceptor(secrets), EventDeduplicationInterceptor(), WorkflowFailureInterceptor()],
         "graceful_shutdown_timeout": timedelta(seconds=_SHUTDOWN_GRACE_S),
         "max_heartbeat_throttle_interval": timedelta(seconds=1),
         "default_heartbeat_throttle_interval": timedelta(seconds=1),

@@ -286,7 +286,10 @@ class EventRepository(Protocol):
     """Storage of application events and build logs."""
 
     async def add(self, event: AppEvent) -> AppEvent:
-        """Append an event and return it with its ID, which exceeds every ID that a reader may have seen."""
+        """Append an event and return it with its ID, which exceeds every ID that a reader may have seen.
+
+        Within `deduplicate_events`, an event that is already recorded is returned instead.
+        """
         ...
 
     async def list_latest(self, per_app: int) -> dict[str, list[AppEvent]]:

@@ -11,6 +11,7 @@ from iarnet.models.project import ProjectFilter
 from iarnet.store.audit_entries import audit_events
 from iarnet.store.base import Clock
 from iarnet.store.database import Database
+from iarnet.store.event_keys import assign_event_key
 from iarnet.store.statements import select_rows, upsert_row
 from iarnet.store.tables import app_names, apps, build_logs, events
 
@@ -19,6 +20,7 @@ MAX_PEER_EVENTS = 10_000
 """Other nodes cause these events, so their number is limited."""
 
 _INSERT_EVENT = events.insert().returning(events.c.id)
+_EVENT_BY_KEY = select(events).where(events.c.idempotency_key == bindparam("key"))
 _EVENTS_AFTER = (
     select(events.c.id, events.c.actor, events.c.event)
     .where(events.c.id > bindparam("after"))
@@ -60,9 +62,17 @@ class SqlEventRepository:
         self._clock = clock
 
     async def add(self, event: AppEvent) -> AppEvent:
-        """Insert an event. IDs become visible in increasing order."""
-        (number,) = await self._database.write(lambda connection: insert_events(connection, [event]))
-        return event.model_copy(update={"id": number})
+        """Insert an event, unless its idempotency key exists. IDs become visible in increasing order."""
+        key = assign_event_key(event)
+
+        def work(connection: Connection) -> AppEvent:
+            _lock_events(connection)
+            if key and (row := connection.execute(_EVENT_BY_KEY, {"key": key}).first()):
+                return _row_to_event(row)
+            audit_events(connection, [event])
+            return event.model_copy(update={"id": _insert_event(connection, event, key)})
+
+        return await self._database.write(work)
 
     async def list_latest(self, per_app: int) -> dict[str, list[AppEvent]]:
         """Read the latest events of all apps in one query."""
@@ -122,15 +132,12 @@ class SqlEventRepository:
         return await self._database.read(work)
 
 
-def insert_events(connection: Connection, added: Sequence[AppEvent]) -> list[int]:
-    """Insert events in the caller's transaction, and return their IDs."""
-    if connection.dialect.name == "postgresql":
-        # IDs are assigned before commit. Without the lock, a reader that follows by ID could see 6 before 5 and never
-        # read 5.
-        connection.execute(text("LOCK TABLE events IN SHARE ROW EXCLUSIVE MODE"))
+def insert_events(connection: Connection, added: Sequence[AppEvent]) -> None:
+    """Insert events in the transaction of the state change that they report, which happens only once."""
+    _lock_events(connection)
     audit_events(connection, added)
-    rows = ({"app": event.app, "actor": event.actor, "event": event} for event in added)
-    return [connection.execute(_INSERT_EVENT, row).scalar_one() for row in rows]
+    for event in added:
+        _insert_event(connection, event)
 
 
 def prune_peer_events(connection: Connection) -> None:
@@ -138,6 +145,18 @@ def prune_peer_events(connection: Connection) -> None:
     newest_first = select(events.c.id).where(_IS_PEER_EVENT).order_by(events.c.id.desc())
     if last := connection.scalar(newest_first.offset(MAX_PEER_EVENTS).limit(1)):
         connection.execute(delete(events).where(_IS_PEER_EVENT, events.c.id <= last))
+
+
+def _lock_events(connection: Connection) -> None:
+    if connection.dialect.name == "postgresql":
+        # IDs are assigned before commit. Without the lock, a reader that follows by ID could see 6 before 5 and never
+        # read 5.
+        connection.execute(text("LOCK TABLE events IN SHARE ROW EXCLUSIVE MODE"))
+
+
+def _insert_event(connection: Connection, event: AppEvent, key: str | None = None) -> int:
+    row = {"app": event.app, "actor": event.actor, "event": event, "idempotency_key": key}
+    return int(connection.execute(_INSERT_EVENT, row).scalar_one())
 
 
 def _row_to_event(row: Row[Any]) -> AppEvent:

@@ -198,6 +198,7 @@ events = Table(
     Column("app", Text, nullable=False, index=True),
     Column("event", JsonDocument(AppEvent), nullable=False),
     Column("actor", Text, nullable=False, server_default=text("'unknown'")),
+    Column("idempotency_key", Text, index=True, unique=True),
     sqlite_autoincrement=True,
 )
 
