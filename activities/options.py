@@ -2,6 +2,8 @@
 
 All activities use `WAIT_CANCELLATION_COMPLETED`. With the SDK's default (`TRY_CANCEL`), compensation was measured to
 start while the activity was still creating resources; the activity learned of the cancellation 2.5–14.5 s later.
+
+An overloaded node stretches the short timeouts; see `workers.temporal.adaptive_timeouts`.
 """
 
 from dataclasses import replace
@@ -26,6 +28,9 @@ WATCH_WORKFLOW_TYPES = (
     "Rollout",
 )
 """The workflows that follow a state. All others carry out one request."""
+
+HEARTBEAT_TIMEOUT = timedelta(seconds=30)
+"""A late heartbeat starts the activity over. After a crash, the restarted node does not wait for this timeout."""
 
 _RETRY = RetryPolicy(initial_interval=timedelta(seconds=0.2), backoff_coefficient=2.0)
 
@@ -61,7 +66,7 @@ def _options(
         ),
     }
     if heartbeat:
-        options["heartbeat_timeout"] = timedelta(seconds=5)
+        options["heartbeat_timeout"] = HEARTBEAT_TIMEOUT
     if schedule_to_start_s:
         options["schedule_to_start_timeout"] = timedelta(seconds=schedule_to_start_s)
     return options
@@ -109,8 +114,8 @@ PLUGIN_OPTIONS = _options(1800, _MAX_CRASHES)
 RESTART_OPTIONS = _options(1800, _MAX_CRASHES)
 COPY_DATA_OPTIONS = _options(86400, _MAX_CRASHES)
 SWITCH_PASSWORD_OPTIONS = _options(300, _MAX_CRASHES)
-# Copying a large volume takes hours, and a late heartbeat would start it over.
-BACKUP_OPTIONS: ActivityOptions = {**_options(86400, _MAX_CRASHES), "heartbeat_timeout": timedelta(seconds=30)}
+# Copying a large volume takes hours.
+BACKUP_OPTIONS = _options(86400, _MAX_CRASHES)
 OPEN_TARGET_OPTIONS = _options(900, 2)
 # A certificate authority may take minutes to validate.
 ISSUE_CERTIFICATE_OPTIONS = _options(600, _MAX_CRASHES)
@@ -120,10 +125,7 @@ WATCH_OPTIONS = _options(10, 0, heartbeat=False, schedule_to_start_s=None)
 FOLLOW_PROVIDER_OPTIONS = _options(10 * 365 * 86400, 0, schedule_to_start_s=None, max_backoff_s=0.5)
 FOLLOW_PEERS_OPTIONS = FOLLOW_PROVIDER_OPTIONS
 # The activity enforces the task's own timeout, and waits for as long as its provider or node is down.
-RUN_TASK_OPTIONS: ActivityOptions = {
-    **_options(10 * 365 * 86400, 0, schedule_to_start_s=None, max_backoff_s=2),
-    "heartbeat_timeout": timedelta(seconds=30),
-}
+RUN_TASK_OPTIONS = _options(10 * 365 * 86400, 0, schedule_to_start_s=None, max_backoff_s=2)
 
 
 class LocalActivityOptions(TypedDict, total=False):
@@ -137,7 +139,7 @@ class LocalActivityOptions(TypedDict, total=False):
 
 # An accepted change must start even if the store is unavailable for several minutes.
 LOCAL_ACTIVITY_OPTIONS: LocalActivityOptions = {
-    "start_to_close_timeout": timedelta(seconds=10),
+    "start_to_close_timeout": timedelta(minutes=1),
     "schedule_to_close_timeout": timedelta(minutes=10),
     "retry_policy": RetryPolicy(
         initial_interval=timedelta(milliseconds=100), maximum_interval=timedelta(seconds=5), maximum_attempts=0

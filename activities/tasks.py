@@ -12,6 +12,7 @@ from iarnet.errors import NotFound, ProviderUnavailable
 from iarnet.models.access import ACTOR_MEMO_KEY
 from iarnet.models.claim import SubmitClaimInput
 from iarnet.models.task import RunTaskRequest, SubmitTaskInput, Task, TaskKind, TaskNotice, TaskResult
+from iarnet.runtime.local_health import sleep_real_time
 from iarnet.tasks.claims import ClaimService
 from iarnet.tasks.runner import TaskRunner
 from iarnet.tasks.service import TaskService
@@ -105,7 +106,7 @@ class TaskActivities:
 
 async def _send_heartbeats() -> None:
     while True:
-        await asyncio.sleep(_HEARTBEAT_INTERVAL_S)
+        await sleep_real_time(_HEARTBEAT_INTERVAL_S)
         activity.heartbeat()
 
 

@@ -13,6 +13,7 @@ from temporalio.client import Client
 from temporalio.service import RPCError
 
 from iarnet.errors import IarnetError
+from iarnet.runtime.local_health import get_slowdown
 
 _TIMEOUT = timedelta(seconds=3)
 _READ_INTERVAL_S, _WRITE_INTERVAL_S = 1.0, 30.0
@@ -48,7 +49,9 @@ class TemporalHealth:
         request = DescribeNamespaceRequest(namespace=self._client.namespace)
         try:
             async with asyncio.timeout(_TIMEOUT.total_seconds()):
-                found = await self._client.workflow_service.describe_namespace(request, timeout=_TIMEOUT)
+                found = await self._client.workflow_service.describe_namespace(
+                    request, timeout=_TIMEOUT * get_slowdown()
+                )
                 if found.namespace_info.state != NamespaceState.NAMESPACE_STATE_REGISTERED:
                     return f"The namespace {request.namespace} is deprecated or deleted."
                 if self._check_database:
@@ -68,8 +71,8 @@ class TemporalHealth:
             task_queue="health",
             # With a delay, no task is queued. The timeout ends the run if the next call fails.
             start_delay=timedelta(minutes=1),
-            execution_timeout=_TIMEOUT,
-            rpc_timeout=_TIMEOUT,
+            execution_timeout=_TIMEOUT * get_slowdown(),
+            rpc_timeout=_TIMEOUT * get_slowdown(),
         )
-        await probe.terminate(reason="The health check has passed.", rpc_timeout=_TIMEOUT)
+        await probe.terminate(reason="The health check has passed.", rpc_timeout=_TIMEOUT * get_slowdown())
         self._next_write = time.monotonic() + _WRITE_INTERVAL_S

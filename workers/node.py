@@ -84,6 +84,7 @@ from iarnet.retention.janitor import run_retention_janitor
 from iarnet.retention.pruner import Pruner
 from iarnet.runtime import fault_injection
 from iarnet.runtime.address_file import publish_address
+from iarnet.runtime.local_health import NodeEventLoop
 from iarnet.runtime.ssrf_guard import HostAllowlist
 from iarnet.scheduling.context import PlacementContexts
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, load_or_create_encryption_key
@@ -109,6 +110,7 @@ from workers.recovery.missing_workflows import (
 )
 from workers.recovery.stale_activities import StaleActivityRecovery, new_worker_identity
 from workers.temporal import client, log_forwarding, replay, versioning
+from workers.temporal.adaptive_timeouts import AdaptiveTimeoutInterceptor
 from workers.temporal.database import check_database
 from workers.temporal.version_unpinning import run_version_unpin_loop
 from workers.wiring import analysis
@@ -195,8 +197,8 @@ def main(loaded: LoadedSettings, environ: Mapping[str, str], role: ProcessRole =
     environment = replace(node_mode.inspect_environment(loaded.settings, environ), config_files=loaded.config_files)
     settings = roles.apply_process_role(node_mode.resolve_node_mode(loaded.settings, environment), role)
     fault_injection.enable_fault_injection(environ.get("IARNET_FAULTS", ""))
-    with data_directory.lock_data_directory(settings.data_dir):
-        asyncio.run(_run_until_signal(settings, role, environment))
+    with data_directory.lock_data_directory(settings.data_dir), asyncio.Runner(loop_factory=NodeEventLoop) as runner:
+        runner.run(_run_until_signal(settings, role, environment))
 
 
 @asynccontextmanager
@@ -215,7 +217,7 @@ async def run_node(
         adapters = await _create_adapters(stack, settings, environment)
         if role != "node":
             adapters.peer_calls.set_client(None)
-        interceptors = await _start_tracing(stack, settings)
+        interceptors = [AdaptiveTimeoutInterceptor(), *await _start_tracing(stack, settings)]
         worker_identity = new_worker_identity(settings.node_name)
         connected = await stack.enter_async_context(client.connect_temporal(settings, worker_identity, interceptors))
         adapters.sharing.client = connected.client

@@ -51,7 +51,11 @@ def create_workers(
     pinned to the version they started on; the node's own queues are never versioned.
     """
     common: dict[str, Any] = {
-        "interceptors": [ActivityFailureInterceptor(secrets), EventDeduplicationInterceptor(), WorkflowFailureInterceptor()],
+        "interceptors": [
+            ActivityFailureInterceptor(secrets),
+            EventDeduplicationInterceptor(),
+            WorkflowFailureInterceptor(),
+        ],
         "graceful_shutdown_timeout": timedelta(seconds=_SHUTDOWN_GRACE_S),
         "max_heartbeat_throttle_interval": timedelta(seconds=1),
         "default_heartbeat_throttle_interval": timedelta(seconds=1),

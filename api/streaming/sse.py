@@ -11,6 +11,7 @@ from typing import Any, TypeVar
 from fastapi.sse import KEEPALIVE_COMMENT, EventSourceResponse, ServerSentEvent, format_sse_event
 
 from api.errors import to_iarnet_error, to_problem_details
+from iarnet.runtime.local_health import sleep_real_time
 
 KEEPALIVE_INTERVAL_S = 15.0
 T = TypeVar("T")
@@ -55,11 +56,13 @@ async def merge_streams(sources: Sequence[AsyncIterator[T]]) -> AsyncIterator[T]
 
 async def _encode_with_keepalive(events: AsyncIterator[ServerSentEvent]) -> AsyncIterator[bytes]:
     task = asyncio.ensure_future(_next(events))
+    pause = asyncio.create_task(sleep_real_time(KEEPALIVE_INTERVAL_S))
     try:
         while True:
-            done, _ = await asyncio.wait({task}, timeout=KEEPALIVE_INTERVAL_S)
-            if not done:
+            await asyncio.wait({task, pause}, return_when=asyncio.FIRST_COMPLETED)
+            if not task.done():
                 yield KEEPALIVE_COMMENT
+                pause = asyncio.create_task(sleep_real_time(KEEPALIVE_INTERVAL_S))
                 continue
             yield _encode(task.result())
             task = asyncio.ensure_future(_next(events))
@@ -68,7 +71,7 @@ async def _encode_with_keepalive(events: AsyncIterator[ServerSentEvent]) -> Asyn
     except Exception as error:
         yield _encode(ServerSentEvent(event="error", data=to_problem_details(to_iarnet_error(error))))
     finally:
-        await _cancel_all({task})
+        await _cancel_all({task, pause})
 
 
 def _encode(event: ServerSentEvent) -> bytes:
@@ -79,7 +82,7 @@ async def _next(source: AsyncIterator[T]) -> T:
     return await anext(source)
 
 
-async def _cancel_all(tasks: set[asyncio.Future[T]]) -> None:
+async def _cancel_all(tasks: set[asyncio.Future[Any]]) -> None:
     for task in tasks:
         task.cancel()
     await asyncio.gather(*tasks, return_exceptions=True)

@@ -29,6 +29,7 @@ from iarnet.monitoring.waiting_components import select_waiting_components
 from iarnet.planning.failover import WaitingComponent
 from iarnet.planning.source_rewrites import replace_rewrite_warnings
 from iarnet.providers.base import LOCAL_PROVIDER_ID
+from iarnet.runtime.local_health import is_overloaded
 from iarnet.store.base import Store
 
 ComponentState = Literal["idle", "changing", "running", "degraded", "completed", "stopped", "failed"]
@@ -90,6 +91,7 @@ class AppView(Value):
     `status` describes what is running; `deployment` has the outcome of the last change. `addresses` maps each
     component that publishes a port to its URL, such as `http://host:port`. `type` is that of the main component, and
     null until the repository has been analyzed. `last_deployed_at` is the end of the last successful deployment.
+    `is_node_overloaded` means that the answering node waits for CPU time, so that changes are slow.
     """
 
     name: str = Field(examples=["shop"])
@@ -108,6 +110,7 @@ class AppView(Value):
     last_deployed_at: Timestamp | None = None
     warnings: tuple[AnalysisWarning, ...] = ()
     traffic: AppTraffic | None = None
+    is_node_overloaded: bool = False
     created_at: Timestamp
     updated_at: Timestamp
 
@@ -236,6 +239,7 @@ def build_app_view(records: AppRecords) -> AppView:
         edges=source.edges if source else (),
         addresses={c.name: c.addresses[0] for c in components if c.addresses},
         deployment=records.deployment,
+        is_node_overloaded=is_overloaded(),
         warnings=replace_rewrite_warnings(
             records.analysis.warnings if records.analysis else (), source.components if source else ()
         ),

@@ -1,6 +1,8 @@
 """Adds the gateway's traffic statistics to application views."""
 
+import asyncio
 from collections.abc import Mapping
+from contextlib import suppress
 
 from api.context import ApiContext
 from api.views.apps import AppTraffic, AppView, ComponentView, load_app_view
@@ -9,6 +11,9 @@ from iarnet.gateway.base import Gateway
 from iarnet.models.analysis import AnalysisWarning
 from iarnet.models.traffic import RecentTraffic
 from iarnet.monitoring.published_ports import load_published_ports
+from iarnet.runtime.local_health import get_slowdown
+
+_OVERLOADED_WAIT_S = 10.0
 
 TrafficByComponent = Mapping[tuple[str, str], RecentTraffic]
 
@@ -34,8 +39,7 @@ async def fetch_route_traffic(gateway: Gateway | None, app: str = "") -> Mapping
 
 async def load_app_view_with_traffic(context: ApiContext, app: str) -> AppView:
     """Load an application's view with its traffic and gateway warnings. Raises `NotFound`."""
-    found = add_traffic_stats(await load_app_view(context, app), await fetch_component_traffic(context.gateway, app))
-    found = await _check_addresses(context, found)
+    found = await load_app_view(context, app)
     if rollout := await context.store.rollouts.get_open(app):
         message = (
             f"r{rollout.stable_revision} runs beside r{rollout.revision} in rollout {rollout.id} ({rollout.status}). "
@@ -43,7 +47,14 @@ async def load_app_view_with_traffic(context: ApiContext, app: str) -> AppView:
         )
         warning = AnalysisWarning(code="rollout", message=message)
         found = found.model_copy(update={"warnings": (warning, *found.warnings)})
-    return found.model_copy(update={"warnings": (*found.warnings, *await _gateway_warnings(context.gateway, app))})
+    # An overloaded node must say so before the client gives up, even if that leaves out what the gateways report.
+    with suppress(TimeoutError):
+        async with asyncio.timeout(_OVERLOADED_WAIT_S / get_slowdown() if found.is_node_overloaded else None):
+            found = add_traffic_stats(found, await fetch_component_traffic(context.gateway, app))
+            found = await _check_addresses(context, found)
+            warnings = await _gateway_warnings(context.gateway, app)
+            found = found.model_copy(update={"warnings": (*found.warnings, *warnings)})
+    return found
 
 
 async def _check_addresses(context: ApiContext, app: AppView) -> AppView:

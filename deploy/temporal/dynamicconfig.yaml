@@ -11,6 +11,9 @@ history.transferProcessorMaxPollRPS:
 # hosts. A single host does not need that.
 history.timerProcessorMaxTimeShift:
   - value: 20ms
+# The timeout of a repeated workflow task grows by up to this much. By default, a run could wait ten minutes.
+history.workflowTaskRetryMaxInterval:
+  - value: 40s
 system.enableActivityEagerExecution:
   - value: true
 system.enableEagerWorkflowStart:

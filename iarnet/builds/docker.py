@@ -2,6 +2,7 @@
 
 import asyncio
 import tempfile
+import time
 from collections.abc import AsyncGenerator, AsyncIterator, Callable, Collection, Mapping, Sequence
 from contextlib import aclosing, asynccontextmanager, suppress
 from dataclasses import replace
@@ -148,7 +149,7 @@ class DockerBuilder:
             existing = await self._inspect(request.image)
             if existing and _belongs_to_app(existing, request):
                 return BuildResult(image=request.image, digest=existing["Id"], cached=True, duration_s=0)
-            started = asyncio.get_running_loop().time()
+            started = time.monotonic()
             await self.require_free_space()
             if request.build.overlay:
                 base, request = await split_overlay_build(
@@ -157,13 +158,13 @@ class DockerBuilder:
                 await self.build(base, on_line)
             async with open_build_inputs(self._sources, request) as inputs:
                 result = await self.build_from(request, inputs, on_line)
-        return result.model_copy(update={"duration_s": asyncio.get_running_loop().time() - started})
+        return result.model_copy(update={"duration_s": time.monotonic() - started})
 
     async def build_from(
         self, request: BuildRequest, inputs: BuildInputs, on_line: Callable[[str], None]
     ) -> BuildResult:
         """Build the image without reading the source store. The base image of an overlay must exist."""
-        started = asyncio.get_running_loop().time()
+        started = time.monotonic()
         log = BuildLog(on_line, redact=extend_redactor(self._redact, request.secret_values.values()))
         await self._build_with_timeout(request, inputs, log)
         built = await self._inspect(self._get_tag(request.image))
@@ -172,7 +173,7 @@ class DockerBuilder:
                 f"Image {request.image} was removed immediately after it was built.",
                 hint="Retry the deployment to rebuild it.",
             )
-        duration = asyncio.get_running_loop().time() - started
+        duration = time.monotonic() - started
         return BuildResult(
             image=request.image, digest=built["Id"], cached=False, duration_s=duration, log=log.finish()
         )

@@ -31,6 +31,7 @@ from iarnet.models.group import (
 from iarnet.models.network import LIVE_STATUSES, Member, PeerStatus
 from iarnet.network.base import NodeCredentials, PeerCalls
 from iarnet.placement.group_queue import order_heads
+from iarnet.runtime.local_health import loop_time
 from iarnet.tasks.group_turns import GroupTurns
 
 _Message = TypeVar("_Message", bound=BaseModel)
@@ -188,7 +189,7 @@ class GroupExchange:
             self._start_call(node_id, update, record)
 
     def _has_leader_failed(self, record: GroupRecord, live: set[str]) -> bool:
-        term, now = self._get_term(record), time.monotonic()
+        term, now = self._get_term(record), loop_time()
         if record.leader_id not in record.members:
             return True
         if record.leader_id in live:

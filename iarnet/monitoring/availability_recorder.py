@@ -14,6 +14,7 @@ from iarnet.models.availability import ObservedState, RequestCounts
 from iarnet.models.instance import Instance
 from iarnet.models.traffic import Endpoint
 from iarnet.planning.availability import assess_availability
+from iarnet.runtime.local_health import sleep_real_time
 from iarnet.store.base import Clock, Store
 
 _STATE_INTERVAL_S, _REQUEST_INTERVAL_S = 5.0, 15.0
@@ -133,7 +134,7 @@ async def _repeat(record: Callable[[], Awaitable[None]], interval_s: float) -> N
             log.debug("availability not recorded", problem=error.message)
         except Exception:
             log.exception("availability not recorded")
-        await asyncio.sleep(interval_s)
+        await sleep_real_time(interval_s)
 
 
 async def _read_counters(gateway: Gateway) -> _Counters:

@@ -1,7 +1,6 @@
 """Liveness probes, which detect running instances that no longer respond."""
 
 import asyncio
-import time
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from math import inf
@@ -12,6 +11,7 @@ from iarnet.models.component import HealthCheck
 from iarnet.models.instance import Instance
 from iarnet.models.provider import ProviderEvent
 from iarnet.providers.base import Provider
+from iarnet.runtime.local_health import loop_time
 from iarnet.store.base import Clock, Store
 
 _ROUND_INTERVAL_S = 1.0
@@ -81,7 +81,7 @@ class LivenessProber:
             elif self._targets.get(target.instance.name) is not target:
                 task.cancel()
         gateway_results = await self._get_gateway_results()
-        now = time.monotonic()
+        now = loop_time()
         for name, target in self._targets.items():
             if name not in gateway_results and target.due <= now and target not in probes:
                 probes[target] = asyncio.create_task(self._probe_target(target, publish))
@@ -91,12 +91,12 @@ class LivenessProber:
 
     async def _sync_targets(self) -> None:
         """Apply the queued updates. A full reload is rare, because its cost grows with the number of instances."""
-        if self._reload_at <= time.monotonic():
+        if self._reload_at <= loop_time():
             self._updates.clear()  # already stored; updates that arrive during the read are newer
             rows = await self._store.instances.list(provider_id=self._provider.info.id)
             for name in self._targets.keys() - {row.name for row in rows}:
                 del self._targets[name]
-            now = time.monotonic()
+            now = loop_time()
             for number, row in enumerate(rows):
                 self._track(row, due=now + number / _INITIAL_PROBES_PER_S)
             self._reload_at = now + _RELOAD_INTERVAL_S
@@ -124,7 +124,7 @@ class LivenessProber:
         check = await self._load_check(target)
         if check is None:
             return
-        target.due = time.monotonic() + check.interval_s
+        target.due = loop_time() + check.interval_s
         if await self._is_live(target.instance, check):
             target.failures = 0
         elif target.failures is not None or self._is_past_start_period(target.instance, check):

@@ -24,6 +24,7 @@ from iarnet.monitoring.platform_restarts import PlatformRestartReporter
 from iarnet.monitoring.usage_recorder import ProviderUsageRecorder
 from iarnet.placement.capacity import limit_capacity
 from iarnet.providers.base import Provider
+from iarnet.runtime.local_health import loop_time, sleep_real_time
 from iarnet.store.base import Clock, Store
 
 _CHECK_INTERVAL_S = 10.0
@@ -281,7 +282,7 @@ class ProviderMonitor:
 
     async def _run_measure_loop(self) -> None:
         while True:
-            await asyncio.sleep(_CHECK_INTERVAL_S)
+            await sleep_real_time(_CHECK_INTERVAL_S)  # other nodes judge this one by the age of the state
             if self._measure_at <= time.monotonic():
                 await self.measure()
             else:
@@ -304,12 +305,12 @@ class ProviderMonitor:
 
     async def _wait_until_reachable(self) -> None:
         """Wait until the provider is reachable. Report it as unreachable only after a grace period."""
-        deadline = time.monotonic() + _UNREACHABLE_GRACE_S
+        deadline = loop_time() + _UNREACHABLE_GRACE_S
         while True:
             health = await self.provider.check_health()
             if health.reachable:
                 return
-            if time.monotonic() > deadline and self._status != "unreachable":
+            if loop_time() > deadline and self._status != "unreachable":
                 await self.report_unreachable(health)
             await asyncio.sleep(_RECONNECT_INTERVAL_S)
 

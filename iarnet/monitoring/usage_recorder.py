@@ -1,6 +1,5 @@
 """Recording of the usage that provider monitors and gateways already measure."""
 
-import asyncio
 from collections.abc import Sequence
 from contextlib import suppress
 from datetime import datetime
@@ -13,6 +12,7 @@ from iarnet.models.task import ACTIVE_STATES
 from iarnet.models.traffic import ServiceTraffic
 from iarnet.models.usage import MAX_AMOUNT, InstanceReading, TrafficReading, Usage, UsageReport, sum_usage
 from iarnet.models.workload import TASK_APP
+from iarnet.runtime.local_health import sleep_real_time
 from iarnet.store.base import Clock, Store
 
 _FIRST_INTERVAL_S = 1.0
@@ -83,7 +83,7 @@ async def run_traffic_recorder(gateway: Gateway, store: Store, node: str, clock:
     """Store the request rates and latencies of a node's gateways at intervals, until cancelled."""
     interval_s, measured_at = _TRAFFIC_INTERVAL_S, None
     while True:
-        await asyncio.sleep(interval_s)
+        await sleep_real_time(interval_s)
         # The history shows a gap, and the failure is reported where it has an effect.
         with suppress(GatewayError, StoreUnavailable):
             readings = list_traffic_readings(await gateway.traffic_stats())

@@ -3,7 +3,6 @@
 import asyncio
 import itertools
 import math
-import time
 from collections.abc import Callable, Coroutine, Sequence
 from contextlib import suppress
 from datetime import datetime
@@ -24,6 +23,7 @@ from iarnet.network.base import MAX_MESSAGE_BYTES, Dialer, Link, MemberLocation,
 from iarnet.network.gossip_codec import encode_message
 from iarnet.network.gossip_gate import GossipGate
 from iarnet.network.gossip_peers import PeerView
+from iarnet.runtime.local_health import loop_time
 
 _MAX_LATENESS_S = 0.25
 # Charged per received message, so that empty messages are limited too.
@@ -51,7 +51,7 @@ class GossipEngine:
         self._sink = sink
         self._preset = preset
         self._clock = clock
-        self._origin = time.monotonic()
+        self._origin = loop_time()
         # Nonces must be unpredictable, or a member could collect answers to future probes.
         self._gate = GossipGate(credentials, preset, SystemRandom(), now=0.0, wall_offset_s=clock().timestamp())
         self._core = self._gate.core
@@ -171,7 +171,7 @@ class GossipEngine:
     def _advance(self) -> None:
         """Set the core's time. It stands still while this process is stalled, because peers' answers wait unread."""
         context = self._core.context
-        now = time.monotonic() - self._origin
+        now = loop_time() - self._origin
         if (stall_s := now - max(self._timer_at + _MAX_LATENESS_S, context.now)) > 0:
             self._origin += stall_s
             now -= stall_s

@@ -2,7 +2,6 @@
 
 import asyncio
 import shlex
-import time
 
 from iarnet.errors import InstanceExited, NotFound, NotReady
 from iarnet.models.component import HealthCheck
@@ -12,6 +11,7 @@ from iarnet.models.resources import MIB
 from iarnet.models.variables import is_placeholder_value
 from iarnet.providers.base import Provider
 from iarnet.providers.port_mismatch import PortMismatchDetector, SpecResolver
+from iarnet.runtime.local_health import loop_time
 
 _INITIAL_POLL_INTERVAL_S = 0.02
 _MAX_POLL_INTERVAL_S = 0.5
@@ -47,7 +47,7 @@ async def poll_until_ready(
         return await resolve_spec() if resolve_spec else spec
 
     check = spec.health or HealthCheck(type="none")
-    deadline = time.monotonic() + (JOB_TIMEOUT_S if condition == "completed" else check.start_period_s)
+    deadline = loop_time() + (JOB_TIMEOUT_S if condition == "completed" else check.start_period_s)
     interval_s = _INITIAL_POLL_INTERVAL_S
     health = _StartupProbe(provider, spec, check, describe)
     instance = started
@@ -64,7 +64,7 @@ async def poll_until_ready(
             return instance
         if condition == "healthy" and instance.state == "running" and await health.is_ready():
             return instance
-        if time.monotonic() > deadline:
+        if loop_time() > deadline:
             raise build_timeout_error(spec, check, condition, str(health))
         await asyncio.sleep(interval_s)
         interval_s = min(_MAX_POLL_INTERVAL_S, interval_s * 1.3)
@@ -85,10 +85,10 @@ class _StartupProbe:
 
     async def is_ready(self) -> bool:
         """Probe the running instance. Raise `NotReady` or `WrongPort` if it will never become healthy."""
-        now = time.monotonic()
+        now = loop_time()
         self._running_since = self._running_since or now
         self.last = await _probe(self._provider, self._spec.name, self._check)
-        if self.last.ready and self._check.type == "none" and time.monotonic() - self._running_since <= _MIN_UPTIME_S:
+        if self.last.ready and self._check.type == "none" and loop_time() - self._running_since <= _MIN_UPTIME_S:
             return False
         if self.last.ready and await self._port_detector.is_reachable():
             return True

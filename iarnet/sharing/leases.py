@@ -29,6 +29,7 @@ from iarnet.models.sharing import (
     SharingPolicy,
 )
 from iarnet.models.workload import TASK_APP, is_task_app
+from iarnet.runtime.local_health import get_slowdown
 from iarnet.secrets.base import SecretStore
 from iarnet.sharing.accounting import PeerAccounting, sum_resources
 from iarnet.sharing.partitions import EVICTION_EPOCH, Partition, Partitions
@@ -385,7 +386,9 @@ class LeaseService:
         if lease.state == "reserved":
             limit_s = min(limit_s, RESERVATION_S)
         grace = timedelta(seconds=min(limit_s, _RESTART_GRACE_S))
-        return max(self._get_contact(lease) + timedelta(seconds=limit_s), self._started_at + grace)
+        deadline = max(self._get_contact(lease) + timedelta(seconds=limit_s), self._started_at + grace)
+        # An overloaded owner may be the reason why its borrower's calls have not arrived.
+        return deadline + grace * (get_slowdown() - 1)
 
     async def _end(self, lease: PeerLease, state: PeerLeaseState, what: str, actor: str = SYSTEM_ACTOR) -> PeerLease:
         lease = await self._save(lease, state=state)

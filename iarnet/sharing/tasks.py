@@ -1,6 +1,7 @@
 """Capacity for other members' tasks: waiting for it, and freeing it when a task exits (decision 0145)."""
 
 import asyncio
+import time
 from contextlib import suppress
 
 from iarnet.errors import InsufficientCapacity
@@ -17,9 +18,8 @@ async def wait_for_task_capacity(
     accounting: PeerAccounting, lease: PeerLease, entry: Lease, count: int, timeout_s: float
 ) -> None:
     """Return once `count` more tasks like `entry` would fit, or after the timeout."""
-    loop = asyncio.get_running_loop()
-    deadline = loop.time() + timeout_s
-    while loop.time() < deadline:
+    deadline = time.monotonic() + timeout_s
+    while time.monotonic() < deadline:
         changed = accounting.changed
         with suppress(InsufficientCapacity):
             await accounting.require_task_capacity(lease, entry, count)

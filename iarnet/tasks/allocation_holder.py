@@ -17,6 +17,7 @@ from iarnet.models.task import Task
 from iarnet.placement.allocations import describe_lost_device
 from iarnet.planning import allocation_lifecycle as lifecycle
 from iarnet.providers.base import Providers
+from iarnet.runtime.local_health import loop_time
 from iarnet.store.base import Clock, Store
 from iarnet.tasks.dispatcher import TaskDispatcher
 
@@ -55,10 +56,10 @@ class AllocationHolder:
                 except StoreUnavailable:
                     raise
                 except IarnetError as error:
-                    failing_since = failing_since or time.monotonic()
+                    failing_since = failing_since or loop_time()
                     is_unused = allocation.state == "starting"
                     is_lost = isinstance(error, InsufficientCapacity) or is_unused
-                    if is_lost or time.monotonic() - failing_since >= _OUTAGE_LIMIT_S:
+                    if is_lost or loop_time() - failing_since >= _OUTAGE_LIMIT_S:
                         await self._release_at_owner(allocation)
                         self.dispatcher.pause_provider(provider_id, error.message)
                         return await self._requeue(allocation, error.message)

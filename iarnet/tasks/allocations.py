@@ -1,6 +1,7 @@
 """Operations on allocations: requesting, renewing and releasing them."""
 
 import asyncio
+import time
 from collections.abc import Callable
 from dataclasses import dataclass
 from datetime import timedelta
@@ -95,10 +96,10 @@ class AllocationService:
         require_member_fit(spec, allocation, state, claim)
 
     async def _wait(self, allocation_id: str, is_reached: Callable[[Task], bool], timeout_s: float) -> Task:
-        loop, pause = asyncio.get_running_loop(), _MIN_POLL_S
-        deadline = loop.time() + timeout_s
+        pause = _MIN_POLL_S
+        deadline = time.monotonic() + timeout_s
         while not (row := await self.get(allocation_id)).is_finished:
-            if is_reached(row) or loop.time() >= deadline:
+            if is_reached(row) or time.monotonic() >= deadline:
                 break
             await asyncio.sleep(pause := min(pause * 1.5, _MAX_POLL_S))
         return row

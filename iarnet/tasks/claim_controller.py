@@ -1,7 +1,6 @@
 """The loop that expires, reclaims and moves claims, and keeps their ports open (decision 0152)."""
 
 import asyncio
-import time
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from functools import partial
@@ -13,6 +12,7 @@ from iarnet.models.provider import ProviderState
 from iarnet.models.task import ACTIVE_STATES, WAITING_STATES, Task, TaskAttempt, TaskError
 from iarnet.models.usage import UsageReport
 from iarnet.planning import claim_lifecycle as lifecycle
+from iarnet.runtime.local_health import loop_time
 from iarnet.tasks.port_forwarder import ClaimPortForwarder
 from iarnet.tasks.service import TaskService
 
@@ -67,7 +67,7 @@ class ClaimController:
         claims = await self._store.tasks.list_tasks((*WAITING_STATES, *ACTIVE_STATES), kind="claim")
         states = {s.info.id: s for s in await self._store.providers.list_states()} if claims else {}
         down = (id for id, state in states.items() if state.status == "unreachable")
-        self._unreachable_since = {id: self._unreachable_since.get(id, time.monotonic()) for id in down}
+        self._unreachable_since = {id: self._unreachable_since.get(id, loop_time()) for id in down}
         needs_usage = any(lifecycle.get_claim_state(each).options.idle_timeout_s for each in claims)
         reports = await self._store.usage.list_reports() if needs_usage else []
         by_provider = {report.source: report for report in reports if report.kind == "provider"}
@@ -92,7 +92,7 @@ class ClaimController:
         self, claim: Task, attempt: TaskAttempt, state: ProviderState, report: UsageReport | None
     ) -> None:
         since = self._unreachable_since.get(state.info.id)
-        if since is not None and time.monotonic() - since >= self._failover_delay_s:
+        if since is not None and loop_time() - since >= self._failover_delay_s:
             message = f"Provider {state.info.id} was unreachable for {self._failover_delay_s:g} s."
             hint = "The old container is removed when the provider returns."
             cause = TaskError(code="ProviderUnavailable", message=message, where=state.info.id, hint=hint)

@@ -2,6 +2,7 @@
 
 import asyncio
 import socket
+import time
 from dataclasses import dataclass
 from secrets import token_hex
 
@@ -127,7 +128,7 @@ class ClaimService:
                 raise PortTaken(f"Host port {port.host_port} is in use on this node.", where="ports", hint=hint)
 
     async def _wait_until_running(self, claim_id: str, timeout_s: float) -> Claim:
-        deadline = asyncio.get_running_loop().time() + timeout_s
+        deadline = time.monotonic() + timeout_s
         while (claim := await self.get(claim_id)).status.phase != "Running":
             status = claim.status
             if status.error:
@@ -137,7 +138,7 @@ class ClaimService:
                 raise InsufficientCapacity(
                     f"The container does not fit now. {status.reason}", where="resources", hint=hint
                 )
-            if claim.finished_at or asyncio.get_running_loop().time() >= deadline:
+            if claim.finished_at or time.monotonic() >= deadline:
                 message = f"The container has not started within {timeout_s:g} s. {status.reason}".strip()
                 raise Conflict(message, where=claim_id, hint="Pass a longer timeout_s, or create a claim instead.")
             await asyncio.sleep(_POLL_S)

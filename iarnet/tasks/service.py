@@ -1,6 +1,7 @@
 """Operations on tasks: submitting, stopping and removing them, and reading their output."""
 
 import asyncio
+import time
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
@@ -118,9 +119,9 @@ class TaskService:
 
     async def wait(self, task_id: str, timeout_s: float) -> Task:
         """Return a task once it has finished, or after the timeout. Raises `NotFound`."""
-        deadline, pause = asyncio.get_running_loop().time() + timeout_s, _MIN_POLL_S
+        deadline, pause = time.monotonic() + timeout_s, _MIN_POLL_S
         while not (task := await self.store.tasks.get(task_id)).is_finished:
-            if asyncio.get_running_loop().time() >= deadline:
+            if time.monotonic() >= deadline:
                 break
             await asyncio.sleep(pause := min(pause * 1.5, _MAX_POLL_S))
         return task

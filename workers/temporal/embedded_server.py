@@ -44,6 +44,8 @@ DYNAMIC_CONFIG = (
     "history.transferProcessorMaxPollRPS=5000",
     # By default, timers below one second, such as first retries and short sleeps, fire after a full second.
     'history.timerProcessorMaxTimeShift="20ms"',
+    # The timeout of a repeated workflow task grows by up to this much. By default, a run could wait ten minutes.
+    'history.workflowTaskRetryMaxInterval="40s"',
     "system.enableActivityEagerExecution=true",
     "system.enableEagerWorkflowStart=true",
     "frontend.enableUpdateWorkflowExecution=true",

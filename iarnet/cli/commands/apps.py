@@ -124,6 +124,7 @@ def list_apps(
         return session.output.print_text("No applications. Deploy one with `iarnet deploy URL`.")
     columns = ("status", "revision", "last deployment", "address", "repository")
     session.output.print_table(("app", *(["project"] if has_projects else []), *columns), rows)
+    _print_overload(session, found["apps"])
     if limit or offset:
         session.output.print_text(f"{offset + 1}-{offset + len(rows)} of {found['total']}", style="dim")
     return None
@@ -155,6 +156,7 @@ def show_status(
     if session.output.json:
         return session.output.print_json(found | {"domains": domains, "usage": usage})
     _print_status_header(session, found)
+    _print_overload(session, [found])
     _print_components(session, found["components"], usage["instances"])
     _print_domains(session, domains)
     _print_warnings(session, found["warnings"])
@@ -234,6 +236,15 @@ def _print_status_header(session: CliSession, found: dict[str, Any]) -> None:
         + Text.assemble(*(("last deployment: ", change, f" ({found['deployment']['actor']})  ") if change else ()))
         + Text(replace_control_characters(f"{found['git']['url']} {(found['commit'] or '')[:12]}"), style="dim")
     )
+
+
+def _print_overload(session: CliSession, apps: list[dict[str, Any]]) -> None:
+    if any(app.get("is_node_overloaded") for app in apps):
+        session.output.print_text(
+            "warning: The node is overloaded: it waits for CPU time, so changes and failure detection are slow. "
+            "Reduce the load on its machine, or raise its CPU limit.",
+            style="yellow",
+        )
 
 
 def _print_components(session: CliSession, components: list[dict[str, Any]], usage: list[dict[str, Any]]) -> None:

@@ -13,6 +13,7 @@ from iarnet.errors import IarnetError, InvalidConfig, InvalidInput
 from iarnet.network.addresses import MAX_ADDRESSES, filter_peer_addresses, parse_peer_address
 from iarnet.network.discovery.base import MAX_CANDIDATES, DescribeNode, DiscoverySource, Registration
 from iarnet.network.discovery.static import StaticSource
+from iarnet.runtime.local_health import sleep_real_time
 
 log = structlog.get_logger()
 
@@ -203,7 +204,7 @@ async def _keep_registered(registration: Registration, describe_node: DescribeNo
                 await retries.wait_after(error)
             else:
                 retries.record_success()
-                await asyncio.sleep(interval_s)
+                await sleep_real_time(interval_s)
     finally:
         await _deregister(registration)
 

@@ -22,6 +22,7 @@ from iarnet.network.transport.stream import (
     watch_access,
 )
 from iarnet.rpc.peer_pb2 import ProviderCallRequest, ProviderCallResponse, StreamFrame
+from iarnet.runtime.local_health import get_slowdown, loop_time
 
 _LOCATE_INTERVAL_S = 0.05
 
@@ -101,7 +102,7 @@ class CallClient:
             f"/{PEER_SERVICE}/CallProvider", ProviderCallRequest.SerializeToString, ProviderCallResponse.FromString
         )
         try:
-            response = await method(request, timeout=deadline - asyncio.get_running_loop().time())
+            response = await method(request, timeout=(deadline - loop_time()) * get_slowdown())
         except grpc.aio.AioRpcError as failure:
             if failure.code() == grpc.StatusCode.DEADLINE_EXCEEDED:
                 raise TimeoutError from None

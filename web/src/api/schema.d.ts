@@ -6721,6 +6721,7 @@ export interface components {
          *     `status` describes what is running; `deployment` has the outcome of the last change. `addresses` maps each
          *     component that publishes a port to its URL, such as `http://host:port`. `type` is that of the main component, and
          *     null until the repository has been analyzed. `last_deployed_at` is the end of the last successful deployment.
+         *     `is_node_overloaded` means that the answering node waits for CPU time, so that changes are slow.
          */
         AppView: {
             /**
@@ -6787,6 +6788,11 @@ export interface components {
              */
             warnings: components["schemas"]["AnalysisWarning"][];
             traffic: components["schemas"]["AppTraffic"] | null;
+            /**
+             * Is Node Overloaded
+             * @default false
+             */
+            is_node_overloaded: boolean;
             /**
              * Created At
              * Format: date-time

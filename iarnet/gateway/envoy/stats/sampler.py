@@ -1,6 +1,7 @@
 """Periodic sampling of Envoy's traffic stats."""
 
 import asyncio
+import time
 from collections.abc import Awaitable, Callable, Iterable
 from contextlib import suppress
 
@@ -36,13 +37,13 @@ class TrafficSampler:
         while True:
             # Envoy is starting or the database is busy; skip this sample.
             with suppress(GatewayUnavailable, StoreUnavailable):
-                self._window.add_sample(_now(), await self._read_counters())
+                self._window.add_sample(time.monotonic(), await self._read_counters())
             await asyncio.sleep(SAMPLE_INTERVAL_S)
 
     async def traffic_stats(self, app: str = "") -> list[ServiceTraffic]:
         """Return current totals and recent rates; for all apps if `app` is empty. Raises `GatewayUnavailable`."""
         counts = await self._read_counters(app)
-        return await asyncio.to_thread(self._summarize, counts, _now())
+        return await asyncio.to_thread(self._summarize, counts, time.monotonic())
 
     def _summarize(self, counts: dict[TrafficKey, TrafficCounters], now: float) -> list[ServiceTraffic]:
         return [
@@ -55,7 +56,3 @@ class TrafficSampler:
             services = [*await self._services()]
             counts = await asyncio.to_thread(parse_traffic_counters, text, services)
             return self._retired.add_to(counts, {(s.app, s.component, "") for s in services}, app)
-
-
-def _now() -> float:
-    return asyncio.get_running_loop().time()

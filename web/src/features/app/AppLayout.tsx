@@ -6,7 +6,7 @@ import { ProjectScope, useCan } from "@/access";
 import { findPageAction } from "@/access/pages";
 import { toProblem } from "@/api/errors";
 import { PROGRESS_FALLBACK_MS } from "@/api/queries";
-import { ErrorState, LoadingState, NavTab, NavTabs, Page, PageHeader } from "@/components";
+import { Alert, ErrorState, LoadingState, NavTab, NavTabs, Page, PageHeader } from "@/components";
 import { ForbiddenPage } from "@/shell/ErrorPages";
 import { AppHeader } from "./AppHeader";
 import { DeploymentBanner } from "./DeploymentBanner";
@@ -39,7 +39,9 @@ export default function AppLayout() {
   const query = useQuery({
     ...appQuery(name),
     refetchInterval: ({ state }) =>
-      !state.error && state.data?.deployment?.status === "running" && PROGRESS_FALLBACK_MS,
+      !state.error &&
+      (state.data?.is_node_overloaded || state.data?.deployment?.status === "running") &&
+      PROGRESS_FALLBACK_MS,
   });
   // Reading a missing application again clears the error. The page must stay, or it would start another read.
   const isMissing = query.error ? toProblem(query.error).status === 404 : query.isFetched && !query.data;
@@ -60,6 +62,11 @@ export default function AppLayout() {
         <ProjectScope project={app.project}>
           <AppHeader app={app} />
           <TabBar app={app} />
+          {app.is_node_overloaded && (
+            <Alert tone="warning" title={t("banner.overloaded")}>
+              {t("banner.overloadedHint")}
+            </Alert>
+          )}
           <DeploymentBanner app={app} />
           <TabGuard app={app} />
         </ProjectScope>

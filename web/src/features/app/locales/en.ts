@@ -132,6 +132,9 @@ export const en = {
     description: "Description",
   },
   banner: {
+    overloaded: "The node is overloaded",
+    overloadedHint:
+      "It waits for CPU time, so changes and failure detection are slow. Reduce the load on its machine, or raise its CPU limit.",
     running: "{{cause}} in progress",
     failed: "{{cause}} #{{number}} failed",
     rolledBack: "{{cause}} #{{number}} failed and was rolled back",

@@ -135,6 +135,8 @@ export const zh: Translation<typeof en> = {
     description: "描述",
   },
   banner: {
+    overloaded: "节点过载",
+    overloadedHint: "节点正在等待 CPU 时间，因此变更和故障检测会变慢。请降低所在机器的负载，或提高节点的 CPU 限额。",
     running: "{{cause}}进行中",
     failed: "{{cause}} #{{number}} 失败",
     rolledBack: "{{cause}} #{{number}} 失败，已回滚",

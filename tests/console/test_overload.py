@@ -1,0 +1,28 @@
+"""The notice that the node is overloaded."""
+
+from pathlib import Path
+
+import pytest
+from playwright.sync_api import Page, expect
+
+from tests.e2e.busybox import application, worker
+from tests.e2e.cpu_quota import limit_cpu
+from tests.e2e.harness import NodeProcess, until
+
+pytestmark = pytest.mark.slow
+
+
+def test_application_page_says_why_the_node_is_slow(page: Page, node: NodeProcess, tmp_path: Path) -> None:
+    source = application(tmp_path / "starved", worker("main", stop_grace_period="1s"))
+    node.ok("deploy", source.url, "--name", "starved")
+    page.goto("/ui/apps/starved")
+    expect(page.get_by_role("heading", name="starved")).to_be_visible()
+    notice = page.get_by_text("The node is overloaded")
+
+    with limit_cpu(node, 0.05):
+        until(lambda: node.api("GET", "/api/v1/apps/starved").json()["is_node_overloaded"], "the node is overloaded")
+        node.api("PATCH", "/api/v1/apps/starved", {"description": "Makes the page read it again"}).raise_for_status()
+        expect(notice).to_be_visible(timeout=120_000)
+    expect(notice).to_be_hidden(timeout=120_000)
+    page.goto("/ui/apps")
+    node.ok("delete", "starved", "--yes")
