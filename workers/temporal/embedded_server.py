@@ -233,6 +233,8 @@ async def _launch(settings: Settings, retries: int = _PORT_RACE_RETRIES) -> Embe
     command = [
         *(os.path.abspath(find_temporal_binary(temporal.binary)), "server", "start-dev"),
         *("--db-filename", str(directory / "temporal.db"), "--ip", "127.0.0.1", "--ui-ip", "127.0.0.1"),
+        # The news feed would send the cluster's ID to temporal.io.
+        "--ui-disable-news-fetch",
         *("--namespace", temporal.namespace, "--log-format", "json", "--log-level", "warn"),
         *("--sqlite-pragma", "journal_mode=wal", "--sqlite-pragma", f"synchronous={2 if temporal.strict else 1}"),
         *(part for value in DYNAMIC_CONFIG for part in ("--dynamic-config-value", value)),
