@@ -24,5 +24,6 @@ if [ ! -s client.pem ]; then
 fi
 rm -f ca.key
 
-# Temporal's images run as the user 1000. The other services start as root.
-[ "$(id -u)" != 0 ] || chown 1000 ca.pem server.pem server.key postgres-password
+# PostgreSQL and Temporal run as different users, Temporal as 1000. On the host, only root can open a volume.
+chmod 644 postgres-password
+[ "$(id -u)" != 0 ] || chown 1000 ca.pem server.pem server.key
