@@ -2,6 +2,7 @@
 
 import html
 import socket
+import sys
 import time
 import webbrowser
 from contextlib import suppress
@@ -24,7 +25,7 @@ def set_up_temporal(
     ctx: typer.Context,
     profile: Annotated[str, typer.Option(metavar="NAME", help="The Temporal CLI profile to write.")] = "default",
 ) -> None:
-    """Connect the Temporal CLI to this node. Only administrators of the node can.
+    """Connect the Temporal CLI to this node, as an administrator.
 
     It writes a profile to TEMPORAL_CONFIG_FILE, or else to the Temporal CLI's default configuration file. The
     profile's key is valid for 90 days, or until your session or API token ends.
@@ -49,17 +50,19 @@ def set_up_temporal(
 
 def open_web_ui(
     ctx: typer.Context,
-    workflow_id: Annotated[str, typer.Argument(metavar="[WORKFLOW_ID]", help="For example, change.shop.")] = "",
-    run_id: Annotated[str, typer.Argument(metavar="[RUN_ID]", help="Defaults to the latest run.")] = "",
+    workflow_id: Annotated[str, typer.Argument(metavar="WORKFLOW_ID", help="For example, change.shop.")] = "",
+    run_id: Annotated[str, typer.Argument(metavar="RUN_ID", help="Defaults to the latest run.")] = "",
 ) -> None:
-    """Print a link to Temporal's web UI, and open it if the output is a terminal.
+    """Print a link to Temporal's web UI, and open it.
 
     Only administrators of the node get a link. It gives full control of the node for eight hours, so keep it secret.
     """
     session = get_session(ctx)
     link = session.client.post("temporal", "link", body={"workflow_id": workflow_id, "run_id": run_id})
     session.output.print_result(link, link["url"])
-    if session.output.out.is_terminal and not session.output.json:
+    # Without a desktop, `webbrowser` would start a text browser, which cannot show the UI.
+    has_desktop = sys.platform != "linux" or session.environ.keys() & {"BROWSER", "DISPLAY", "WAYLAND_DISPLAY"}
+    if has_desktop and session.output.out.is_terminal and not session.output.json:
         _open_privately(link["url"])
 
 
