@@ -165,6 +165,7 @@ def test_no_intruder_reaches_temporal(create_node: CreateNode, uid: int, isolati
     node = create_node(uid, may_unshare=isolation == "namespace")
     assert intrude(node) == set()
     assert read_record(node)["isolation"] == isolation
+    assert "DNS load balancing" not in node.log.read_text()
     with httpx.Client(transport=httpx.HTTPTransport(uds=str(node.temporal_sockets.ui))) as ui:
         assert ui.get("http://localhost/api/v1/namespaces/iarnet").is_success
 

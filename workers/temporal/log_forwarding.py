@@ -10,8 +10,12 @@ from temporalio.runtime import (
     TelemetryFilter,
 )
 
-# Harmless: a client that follows a run may query it just as it ends, and then receives its result instead.
-_IGNORED_MESSAGE = "Query not found"
+_IGNORED_MESSAGES = (
+    # Harmless: a client that follows a run may query it just as it ends, and then receives its result instead.
+    "Query not found",
+    # Logged for every connection to the embedded server's socket, although load balancing is not requested.
+    "Disabling DNS load balancing",
+)
 
 
 def forward_temporal_core_logs() -> None:
@@ -24,4 +28,4 @@ def forward_temporal_core_logs() -> None:
 
 
 def _is_relevant(record: logging.LogRecord) -> bool:
-    return not record.getMessage().startswith(_IGNORED_MESSAGE)
+    return not record.getMessage().startswith(_IGNORED_MESSAGES)
