@@ -1,5 +1,6 @@
 """A node that gets a few percent of a core is slow, but finishes its changes and accuses no healthy peer."""
 
+import re
 import time
 from collections import Counter
 from collections.abc import Callable, Iterator
@@ -12,7 +13,7 @@ from tests.backups import require_restic
 from tests.e2e.busybox import application, server, worker
 from tests.e2e.cluster import ClusterNode, create_cluster, start_network
 from tests.e2e.cpu_quota import limit_cpu
-from tests.e2e.harness import NodeProcess, run_node, until
+from tests.e2e.harness import HTTP, NodeProcess, run_node, until
 
 pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow, pytest.mark.timeout(1800)]
 
@@ -106,15 +107,21 @@ def test_lock_is_free_once_a_deployment_has_succeeded(tmp_path: Path, docker_url
         backup = node.ok("--json", "backups", "create", "slow-notes").json["id"]
 
         def deploy_and_back_up(app: str) -> None:
-            node.ok("deploy", source.url, "--name", app, "--detach", timeout_s=DEADLINE_S)
-            wait_for_changes(node, app, 1)
+            node.wait_for_run(node.api("POST", "/api/v1/apps", {"url": source.url, "name": app}), DEADLINE_S)
+            node.api("POST", "/api/deploy", {"id": app}).raise_for_status()
+            url = f"{node.url}/api/v1/apps/{app}/events?follow=true"
+            with HTTP.stream("GET", url, headers={"Authorization": f"Bearer {node.token}"}) as events:
+                outcome = next(
+                    line for line in events.iter_lines() if re.search(r'"kind":"change\.(?!started)', line)
+                )
+            assert "change.succeeded" in outcome
             started = node.api("POST", "/api/v1/backups", {"app": app})
             assert started.status_code == 202, started.text
 
         with ThreadPoolExecutor() as pool, limit_cpu(node, 0.05):
             restore = pool.submit(node.ok, "backups", "restore", backup, "--yes", timeout_s=DEADLINE_S)
             list(pool.map(deploy_and_back_up, ("slow-one", "slow-two")))
-        restore.result()
+            restore.result()
 
         wait_for(
             lambda: all(count_events(node, app)["backup.succeeded"] for app in ("slow-one", "slow-two")),
