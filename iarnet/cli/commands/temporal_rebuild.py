@@ -11,7 +11,7 @@ from iarnet.errors import Conflict, InvalidConfig, NotFound
 
 
 def rebuild_temporal(ctx: typer.Context) -> None:
-    """Replace a lost or damaged database of the embedded Temporal server. The node must be stopped.
+    """Replace a lost or damaged Temporal database of a stopped node.
 
     At its next start, the node rebuilds its workflows and schedules from the store. Applications and tasks keep
     running. Workflow histories are lost, and a deployment in progress fails and can be retried. The old files are
