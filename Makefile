@@ -11,7 +11,7 @@ QUICKSTART_docker = workers.process.quickstart
 QUICKSTART_kubernetes = cluster.kubernetes
 
 .DEFAULT_GOAL := help
-.PHONY: help venv machine machine-down check protos quick test test-all bench chaos fuzz up down cluster cluster-down clean
+.PHONY: help venv machine machine-down check protos quick test journeys test-all bench chaos fuzz up down cluster cluster-down clean
 .PHONY: docs openapi web web-optional web-types sdk build docker-build install
 .PHONY: api-check api-baseline
 # The virtual environment and the images build in parallel.
@@ -65,10 +65,13 @@ api-baseline: ## make the current API the baseline of api-check
 quick: ## run the linters and unit tests, without Docker (ARGS="-k word")
 	@$(PYTHON) setup/verify.py quick $(ARGS)
 
-test: ## set up, lint, and run all tests except those marked slow (what CI runs)
+test: ## set up, lint, and run all tests except the journeys and those marked slow
 	@$(PYTHON) setup/verify.py test $(ARGS)
 
-test-all: ## the same, including the slow tests
+journeys: ## follow users across features, from a goal to its result (CI runs this after `make test`)
+	@$(PYTHON) setup/verify.py journeys $(ARGS)
+
+test-all: ## both, and the slow tests
 	@$(PYTHON) setup/verify.py test-all $(ARGS)
 
 bench: venv machine ## run the benchmarks (ARGS="throughput")

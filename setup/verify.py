@@ -1,4 +1,4 @@
-"""Run the linters or a test tier: `verify.py check | quick | test | test-all [pytest arguments]`."""
+"""Run the linters or a test tier: `verify.py check | quick | test | journeys | test-all [pytest arguments]`."""
 
 import os
 import subprocess
@@ -23,7 +23,7 @@ CHECKS = (
     ("lint-imports", "--no-logo"),
     ("deptry", "--no-ansi", "."),
 )
-MACHINE_OPTIONS = {"test": ["--tests"], "test-all": ["--all"]}
+MACHINE_OPTIONS = {"test": ["--tests"], "journeys": ["--tests"], "test-all": ["--all"]}
 
 
 def main() -> int:
@@ -35,7 +35,7 @@ def main() -> int:
     options = MACHINE_OPTIONS.get(command)
     machine = subprocess.Popen([*MACHINE, "all", *options]) if options else None
     venv = subprocess.run([sys.executable, ROOT / "setup" / "virtualenv.py"], check=False)
-    failed = [] if venv.returncode else run_checks()
+    failed = [] if venv.returncode or command == "journeys" else run_checks()
     # Otherwise the first browser test would build the console within its own timeout.
     if machine and subprocess.run([sys.executable, CONSOLE[1], "build"], cwd=ROOT, check=False).returncode:
         failed.append("console build")

@@ -19,8 +19,9 @@ settings.register_profile("untimed", deadline=None, derandomize=os.environ.get("
 settings.load_profile("untimed")
 
 
-UNIT_TESTS = Path(__file__).parent / "unit"
-EXCLUDED_MARKERS = {"quick": {"slow", "docker"}, "test": {"slow"}, "test-all": set()}
+TESTS = Path(__file__).parent
+ONLY_SUITE = {"quick": "unit", "journeys": "journeys"}
+EXCLUDED_MARKERS = {"quick": {"slow", "docker"}, "test": {"slow"}, "journeys": {"slow"}, "test-all": set()}
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -29,9 +30,10 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
-    """Collect only the unit tests in the quick tier."""
-    is_other_suite = collection_path.parent == UNIT_TESTS.parent and collection_path != UNIT_TESTS
-    return True if config.getoption("tier") == "quick" and is_other_suite else None
+    """Collect only the suites of the tier. `make test` leaves the journeys to `make journeys`."""
+    tier, suite = config.getoption("tier"), collection_path.name
+    is_excluded = suite != ONLY_SUITE.get(tier, suite) or (tier, suite) == ("test", "journeys")
+    return True if collection_path.parent == TESTS and is_excluded else None
 
 
 def pytest_configure() -> None:

@@ -1,8 +1,14 @@
 """Steps in Temporal's web UI."""
 
 import json
+import os
+import pty
+import subprocess
+from contextlib import suppress
 
 from playwright.sync_api import Page
+
+from tests.e2e.harness import PROGRAMS, NodeProcess
 
 
 def start_workflow(page: Page, kind: str, workflow_id: str, request: object) -> None:
@@ -19,3 +25,17 @@ def start_workflow(page: Page, kind: str, workflow_id: str, request: object) -> 
     with page.expect_response(lambda response: response.request.method == "POST") as started:
         page.get_by_role("button", name="Start Workflow").click()
     assert started.value.ok, started.value.text()
+
+
+def run_in_terminal(node: NodeProcess, *words: str, **environment: str) -> str:
+    """Run `iarnet` in a terminal, where it prints sign-in links, and return its output."""
+    reader, terminal = pty.openpty()
+    environment = node.environment | {"CI": "", "TERM": "xterm"} | environment
+    output = b""
+    with subprocess.Popen([PROGRAMS / "iarnet", *words], env=environment, stdout=terminal, stderr=terminal):
+        os.close(terminal)
+        with suppress(OSError):
+            while chunk := os.read(reader, 4096):
+                output += chunk
+    os.close(reader)
+    return output.decode()

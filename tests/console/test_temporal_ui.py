@@ -1,12 +1,8 @@
 """Temporal's web UI works from one link, for administrators only."""
 
 import json
-import os
-import pty
 import re
-import subprocess
 from collections.abc import Iterator
-from contextlib import suppress
 from pathlib import Path
 from urllib.parse import urlsplit
 
@@ -14,9 +10,9 @@ import pytest
 from playwright.sync_api import Browser, Page, expect
 
 from tests.console.browser import TIMEOUT_MS
-from tests.console.temporal_ui import start_workflow
+from tests.console.temporal_ui import run_in_terminal, start_workflow
 from tests.e2e import busybox
-from tests.e2e.harness import HTTP, PROGRAMS, NodeProcess, run_node, until
+from tests.e2e.harness import HTTP, NodeProcess, run_node, until
 from tests.e2e.repository import repository
 from tests.users import add_user_over_http, bearer
 
@@ -48,27 +44,11 @@ def create_link(node: NodeProcess, token: str, workflow_id: str = "") -> str:
     return str(node.api("POST", "/api/v1/temporal/link", {"workflow_id": workflow_id}, headers).json()["url"])
 
 
-def run_in_terminal(node: NodeProcess, *words: str, **environment: str) -> str:
-    reader, terminal = pty.openpty()
-    environment = node.environment | {"CI": "", "TERM": "xterm"} | environment
-    output = b""
-    with subprocess.Popen([PROGRAMS / "iarnet", *words], env=environment, stdout=terminal, stderr=terminal):
-        os.close(terminal)
-        with suppress(OSError):
-            while chunk := os.read(reader, 4096):
-                output += chunk
-    os.close(reader)
-    return output.decode()
-
-
-def test_failed_deployment_leads_to_its_run(node: NodeProcess, page: Page, tmp_path: Path) -> None:
+def test_log_of_a_failed_deployment_has_a_command_instead_of_a_key(
+    node: NodeProcess, page: Page, tmp_path: Path
+) -> None:
     url = repository(tmp_path / "broken", iarnet_DOT_yaml=FAILING).url
-    (link,) = re.findall(r"http://\S+key=[\w.-]+", run_in_terminal(node, "deploy", url))
-    page.goto(link)
-    expect(page.get_by_role("heading", name="change.broken")).to_be_visible()
-    assert "iarnet_temporal_" not in page.url
-
-    logged = node.cli("retry", "broken").err
+    logged = node.cli("deploy", url).err
     assert "iarnet_temporal_" not in logged + node.log.read_text()
     (command,) = re.findall(r"`iarnet (temporal ui .*)`", logged)
     opened = tmp_path / "opened.html"

@@ -126,8 +126,8 @@ def test_something_is_marked_as_runnable() -> None:
 
 def test_the_test_command_of_the_readme_is_what_ci_runs() -> None:
     assert re.search(r"^make test\b", (ROOT / "README.md").read_text(), re.MULTILINE)
-    last = (ROOT / ".ci" / "run").read_text().splitlines()[-1]
-    assert last.split() == ["make", "--no-print-directory", "test"]
+    last = (ROOT / ".ci" / "run").read_text().splitlines()[-2:]
+    assert last == [f"make --no-print-directory {target}" for target in ("test", "journeys")]
 
 
 def test_readme_is_short() -> None:
