@@ -5,13 +5,14 @@ from datetime import timedelta
 from typing import Any, Protocol
 
 from temporalio import activity
-from temporalio.client import Client, WorkflowExecutionStatus, WorkflowQueryFailedError
+from temporalio.client import Client, WorkflowQueryFailedError
 from temporalio.common import WorkflowIDConflictPolicy, WorkflowIDReusePolicy
 from temporalio.exceptions import WorkflowAlreadyStartedError
 from temporalio.service import RPCError, RPCStatusCode
 
 from activities.heartbeat import auto_heartbeat
 from activities.newer_instances import is_newer_than_store, report_newer_app, report_unconfirmed_volume
+from activities.open_runs import is_run_open
 from activities.options import SHARED_TASK_QUEUE, WORKFLOW_TASK_TIMEOUT
 from activities.reconcile import start_reconciliation
 from iarnet.backups.fence import list_incomplete
@@ -160,13 +161,7 @@ class WatchActivities:
     @activity.defn
     async def is_change_running(self, app: str, run_id: str) -> bool:
         """Return whether the given run of the application's change workflow is still running."""
-        try:
-            description = await self._client.get_workflow_handle(f"change.{app}", run_id=run_id).describe()
-        except RPCError as error:
-            if error.status == RPCStatusCode.NOT_FOUND:
-                return False
-            raise
-        return description.status == WorkflowExecutionStatus.RUNNING
+        return await is_run_open(self._client, f"change.{app}", run_id)
 
     @activity.defn
     async def is_instance_held(self, app: str, run_id: str, instance: str) -> bool:

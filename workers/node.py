@@ -33,6 +33,7 @@ from activities.instances import InstanceActivities
 from activities.leases import LeaseActivities
 from activities.moves import MoveActivities
 from activities.node_selection import NodeSelectionActivities, multi_node_selector, standalone_node_selector
+from activities.open_runs import is_run_open
 from activities.planning import PlanningActivities
 from activities.prepare.host_ports import HostPortAllocator
 from activities.prepare.revisions import RevisionResolver
@@ -104,7 +105,6 @@ from workers.process.node_mode import NodeEnvironment
 from workers.process.roles import ProcessRole
 from workers.recovery.missing_workflows import (
     ensure_gossip,
-    is_workflow_running,
     run_gossip_restart_loop,
     start_missing_workflows,
 )
@@ -765,7 +765,7 @@ def _create_activities(
         adapters.owner,
         utc_now,
         start_change=watch_activities.start_change,
-        is_open=partial(is_workflow_running, client),
+        is_open=partial(is_run_open, client),
         clean_up_tasks=tasks.janitor.schedule_cleanup,
     )
     certificate_activities = CertificateActivities(store, secrets, gateway, adapters.issuers.by_kind, utc_now)

@@ -11,9 +11,7 @@ from urllib.parse import quote
 from pydantic import ConfigDict, JsonValue
 from temporalio.client import (
     Client,
-    WorkflowExecutionStatus,
     WorkflowFailureError,
-    WorkflowHandle,
 )
 from temporalio.common import (
     SearchAttributeKey,
@@ -23,8 +21,8 @@ from temporalio.common import (
     WorkflowIDReusePolicy,
 )
 from temporalio.exceptions import WorkflowAlreadyStartedError
-from temporalio.service import RPCError, RPCStatusCode
 
+from activities.open_runs import find_open_run
 from activities.options import WORKFLOW_TASK_TIMEOUT
 from iarnet.errors import ChangeInProgress, Conflict
 from iarnet.models.access import ACTOR_MEMO_KEY, Principal, Resource
@@ -203,7 +201,7 @@ class WorkflowStarter:
     async def cancel(self, app: str) -> RunAccepted:
         """Cancel the running change, which then rolls back, or else an import. Raises `Conflict` if none runs."""
         async for workflow_id in self._list_cancellable_ids(app):
-            if run_id := await self._running_run_id(self.client.get_workflow_handle(workflow_id)):
+            if run_id := await find_open_run(self.client, workflow_id):
                 await self.client.get_workflow_handle(workflow_id, run_id=run_id).cancel(rpc_timeout=RPC_TIMEOUT)
                 return self._accepted(workflow_id, run_id)
         raise Conflict(
@@ -260,15 +258,6 @@ class WorkflowStarter:
             where=f"{run.workflow_id}/{run.run_id}",
             hint=f"Wait for it ({run.url or run.follow}), or cancel it with `iarnet cancel {app}`.",
         )
-
-    async def _running_run_id(self, handle: WorkflowHandle[Any, Any]) -> str | None:
-        try:
-            description = await handle.describe(rpc_timeout=RPC_TIMEOUT)
-        except RPCError as error:
-            if error.status == RPCStatusCode.NOT_FOUND:
-                return None
-            raise
-        return description.run_id if description.status == WorkflowExecutionStatus.RUNNING else None
 
 
 def import_workflow_id(app: str, ref: str) -> str:

@@ -2,11 +2,13 @@
 
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
+from dataclasses import dataclass
 
+from activities.open_runs import is_run_open
 from api.access import authorize
 from api.audit import RequestAudit
 from api.context import ApiContext
-from iarnet.errors import Forbidden, IarnetError, Unauthorized
+from iarnet.errors import Forbidden, IarnetError, ResetRefused, Unauthorized
 from iarnet.models.access import Principal, Resource
 
 _READ_PREFIXES = ("Count", "Describe", "Get", "List", "PollWorkflowExecutionUpdate", "Query")
@@ -25,6 +27,23 @@ _AUDIT_ACTIONS = {
     **dict.fromkeys(("CreateSchedule", "UpdateSchedule", "PatchSchedule", "DeleteSchedule"), "workflow.schedule"),
     **dict.fromkeys(("SetWorkerDeploymentCurrentVersion", "UpdateWorkflowExecutionOptions"), "workflow.set_version"),
 }
+
+
+@dataclass(frozen=True)
+class TemporalCall:
+    """A call of one of Temporal's gRPC methods.
+
+    Attributes:
+        method: The name of the method.
+        namespace: Empty for a method without one.
+        target: The ID of a workflow, schedule or batch job.
+        is_batch_reset: Whether it starts a batch job that resets workflows.
+    """
+
+    method: str
+    namespace: str
+    target: str
+    is_batch_reset: bool
 
 
 @asynccontextmanager
@@ -60,17 +79,17 @@ async def authenticate_caller(context: ApiContext, audit: RequestAudit, key: str
     return principal
 
 
-async def admit_method(context: ApiContext, audit: RequestAudit, method: str, *, namespace: str, target: str) -> None:
-    """Check a call of one of Temporal's gRPC methods, and store its intent if it is a change.
-
-    `namespace` is empty for a method without one. `target` is the ID of a workflow, schedule or batch job.
+async def admit_call(context: ApiContext, audit: RequestAudit, call: TemporalCall) -> None:
+    """Check a call, and store its intent if it is a change.
 
     Raises:
         Forbidden: The call could disable the node, or concerns another namespace.
+        ResetRefused: The call could terminate a running workflow.
         StoreUnavailable: The intent was not stored.
     """
+    method = call.method
     audit.details["operation"] = f"Temporal {method}"
-    if namespace not in ("", context.namespace):
+    if call.namespace not in ("", context.namespace):
         hint = f"Select the namespace {context.namespace}."
         raise Forbidden("The node gives access only to its own namespace.", where="namespace", hint=hint)
     if method.startswith(_READ_PREFIXES):
@@ -78,5 +97,11 @@ async def admit_method(context: ApiContext, audit: RequestAudit, method: str, *,
     if method not in _AUDIT_ACTIONS:
         hint = "Act on workflows or schedules instead. The node manages the namespace and runs the workers."
         raise Forbidden(f"The node does not forward {method} to Temporal.", where=method, hint=hint)
-    audit.describe(_AUDIT_ACTIONS[method], Resource(kind="run", name=target))
+    audit.describe(_AUDIT_ACTIONS[method], Resource(kind="run", name=call.target))
     await audit.begin_change()
+    if call.is_batch_reset:
+        hint = "Reset the failed deployments one at a time."
+        raise ResetRefused("A batch of resets could terminate running changes.", where=method, hint=hint)
+    if method == "ResetWorkflowExecution" and await is_run_open(context.temporal, call.target):
+        hint = "Wait until it has ended, or cancel it."
+        raise ResetRefused(f"A reset would terminate the open run of {call.target}.", where=call.target, hint=hint)

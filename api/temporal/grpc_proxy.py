@@ -17,8 +17,8 @@ from temporalio.service import RPCError
 from api.context import ApiContext
 from api.errors import to_iarnet_error
 from api.rpc.audit import read_source_address
-from api.temporal.calls import admit_method, audit_call, authenticate_caller
-from iarnet.errors import Forbidden, Unauthorized
+from api.temporal.calls import TemporalCall, admit_call, audit_call, authenticate_caller
+from iarnet.errors import Forbidden, ResetRefused, Unauthorized
 from iarnet.network.transport.server_limits import create_connection_limits
 from iarnet.network.transport.status import abort_with_error
 
@@ -57,14 +57,13 @@ async def _forward_call(
         async with audit_call(context, read_source_address(call)) as audit:
             await authenticate_caller(context, audit, key, hint=_KEY_HINT)
             request = GetMessageClass(method.input_type).FromString(await call.read())
-            namespace = getattr(request, "namespace", "")
-            await admit_method(context, audit, method.name, namespace=namespace, target=_find_target(request))
+            await admit_call(context, audit, _identify_call(method.name, request))
             timeout = timedelta(seconds=min(call.time_remaining() or _MAX_TIMEOUT_S, _MAX_TIMEOUT_S))
             try:
                 return (await send(request, timeout=timeout)).SerializeToString()
             except RPCError as error:
                 audit.error, failure = error.status.name, error
-    except (Unauthorized, Forbidden) as error:
+    except (Unauthorized, Forbidden, ResetRefused) as error:
         # Temporal's tools print only the message, and replace it if the status is UNAUTHENTICATED.
         await call.abort(grpc.StatusCode.PERMISSION_DENIED, f"{error.message} {error.hint}")
     except Exception as error:
@@ -72,6 +71,11 @@ async def _forward_call(
     details = (("grpc-status-details-bin", failure.raw_grpc_status),) if failure.raw_grpc_status else ()
     await call.abort(grpc.StatusCode[failure.status.name], failure.message, details)
     return None
+
+
+def _identify_call(method: str, request: Any) -> TemporalCall:
+    is_batch_reset = method == "StartBatchOperation" and request.HasField("reset_operation")
+    return TemporalCall(method, getattr(request, "namespace", ""), _find_target(request), is_batch_reset)
 
 
 def _find_target(request: Any) -> str:

@@ -21,7 +21,7 @@ from api.audit import RequestAudit
 from api.context import ApiContext
 from api.errors import to_iarnet_error
 from api.middleware.auth import check_host, check_origin
-from api.temporal.calls import admit_method, audit_call, authenticate_caller
+from api.temporal.calls import TemporalCall, admit_call, audit_call, authenticate_caller
 from iarnet.errors import IarnetError, InvalidInput, PrerequisiteMissing
 
 SIGN_IN_PATH = "/iarnet-sign-in"
@@ -31,6 +31,7 @@ _KEY_HINT = "Get a new link: run `iarnet temporal ui`, or select Open in Tempora
 _REQUEST_HEADERS = ("accept", "accept-encoding", "content-type", "cookie", "x-csrf-token")
 _DROPPED_RESPONSE_HEADERS = ("connection", "content-length", "date", "transfer-encoding")
 _SECURITY_HEADERS = {"Cross-Origin-Resource-Policy": "same-origin", "X-Frame-Options": "SAMEORIGIN"}
+_RESET_FIELD = re.compile(rb'"reset(O|_o)peration"\s*:\s*\{')
 _TIMEOUT = httpx.Timeout(90)
 _PAGE = """<!doctype html>
 <html lang="en">
@@ -104,8 +105,7 @@ class TemporalUiProxy:
             # This UI server has no credentials. It passes the key to the gRPC proxy, which admits the call.
             headers["authorization"] = f"Bearer {key}"
         elif request.method not in ("GET", "HEAD"):
-            method, namespace, target = _identify_call(request)
-            await admit_method(self._context, audit, method, namespace=namespace, target=target)
+            await admit_call(self._context, audit, await _identify_call(request))
         response = await self._forward(request, headers)
         audit.error = str(response.status_code) if response.status_code >= 400 else ""
         return response
@@ -148,12 +148,13 @@ def _read_password(request: Request) -> str:
         return ""
 
 
-def _identify_call(request: Request) -> tuple[str, str, str]:
-    """Return the gRPC method that a request maps to, its namespace and the ID of its target."""
+async def _identify_call(request: Request) -> TemporalCall:
+    """Return the gRPC call that a request maps to."""
     for pattern, method in _list_http_rules():
         if match := pattern.fullmatch(f"{request.method} {request.scope['raw_path'].decode('latin-1')}"):
             namespace, target, *_ = (*map(unquote, match.groups()), "", "")
-            return method, namespace, target
+            is_batch_reset = method == "StartBatchOperation" and bool(_RESET_FIELD.search(await request.body()))
+            return TemporalCall(method, namespace, target, is_batch_reset)
     hint = "Act on workflows or schedules instead."
     raise InvalidInput("The node does not forward this request to Temporal.", where="path", hint=hint)
 

@@ -19,6 +19,7 @@ import docker
 from temporalio.client import Client, WorkflowFailureError
 
 from activities.leases import notify_lease_workflow
+from activities.open_runs import is_run_open
 from activities.options import SHARED_TASK_QUEUE
 from iarnet.control.records import sign_record
 from iarnet.models.control import ControlEntry
@@ -40,7 +41,6 @@ from tests.peers import build_peer
 from tests.ports import find_free_address
 from tests.replay.histories import save_history
 from tests.resets import get_latest_run, list_reset_points, reset_run
-from workers.recovery.missing_workflows import is_workflow_running
 
 GOOD = "httpd -f -p 8080 -h /etc"
 BROKEN = "sh -c 'echo the ledger is torn; exit 1'"
@@ -49,6 +49,7 @@ PORTS = {
     "IARNET_GATEWAY__HTTP_PORT": "18080",
     "IARNET_GATEWAY__HTTPS_PORT": "18443",
     "IARNET_NETWORK__JOIN_LISTEN_ADDR": "127.0.0.1:0",
+    "IARNET_PEER_LISTEN_ADDR": "127.0.0.1:0",
 }
 APP = """
 components:
@@ -319,7 +320,7 @@ async def record_group(recorder: Recorder) -> None:
     await create_network(running)
     id = running.api("POST", "/api/v1/groups", {"name": "lab"}).raise_for_status().json()["id"]
     handle = recorder.client.get_workflow_handle(f"group.{id}")
-    while not await is_workflow_running(recorder.client, handle.id):  # noqa: ASYNC110
+    while not await is_run_open(recorder.client, handle.id):  # noqa: ASYNC110
         await asyncio.sleep(0.1)
     async for event in handle.fetch_history_events(wait_new_event=True):
         if event.HasField("timer_started_event_attributes"):

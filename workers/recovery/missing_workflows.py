@@ -11,6 +11,7 @@ from temporalio.exceptions import WorkflowAlreadyStartedError
 from temporalio.service import RPCError, RPCStatusCode
 
 from activities.certificates import ensure_certificate_watch
+from activities.open_runs import is_run_open
 from activities.options import SHARED_TASK_QUEUE, WORKFLOW_TASK_TIMEOUT
 from activities.rollouts import wake_rollout_workflow
 from activities.watches import WatchActivities
@@ -91,7 +92,7 @@ async def run_gossip_restart_loop(client: Client, node: str, interval_s: float =
     while True:
         await asyncio.sleep(interval_s)
         try:
-            if not await is_workflow_running(client, f"gossip.{node}"):
+            if not await is_run_open(client, f"gossip.{node}"):
                 log.warning("gossip workflow has ended; starting it again", workflow=f"gossip.{node}")
                 await ensure_gossip(client, node)
         except RPCError as error:
@@ -144,7 +145,7 @@ async def _check_app(
         await _start_import(client, app)
     if app.status in _WATCHED_STATUSES and app.revision and f"watch.{app.name}" not in running:
         await watch_activities.ensure_watch(app.name)
-    if app.status in _CHANGING_STATUSES and not await is_workflow_running(client, f"change.{app.name}"):
+    if app.status in _CHANGING_STATUSES and not await is_run_open(client, f"change.{app.name}"):
         log.warning("change workflow missing; starting recovery", app=app.name, status=app.status)
         await watch_activities.start_change(ChangeRequest(app=app.name, cause="recover", fetch=False))
 
@@ -178,14 +179,3 @@ async def _start_import(client: Client, app: App) -> None:
             id_reuse_policy=WorkflowIDReusePolicy.REJECT_DUPLICATE,
             static_summary=f"Import {app.name}",
         )
-
-
-async def is_workflow_running(client: Client, workflow_id: str) -> bool:
-    """Return whether a workflow with this ID is running."""
-    try:
-        description = await client.get_workflow_handle(workflow_id).describe()
-    except RPCError as error:
-        if error.status == RPCStatusCode.NOT_FOUND:
-            return False
-        raise
-    return description.close_time is None

@@ -10,6 +10,7 @@ import structlog
 from temporalio.client import Client
 
 from activities.backups import BackupActivities
+from activities.open_runs import is_run_open
 from activities.restores import RestoreActivities
 from activities.startup.failure_logs import attach_failure_logs
 from iarnet.backups.janitor import BackupJanitor
@@ -25,7 +26,6 @@ from iarnet.secrets.base import SecretStore
 from iarnet.store.base import Clock, Store
 from iarnet.volumes.lifecycle import VolumeHelpers
 from workers.temporal.backup_schedules import TemporalBackupSchedules
-from workers.wiring.volumes import is_run_open
 
 _INTERVAL_S = 5.0
 _FULL_SYNC_INTERVAL_S = 600.0

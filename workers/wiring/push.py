@@ -8,6 +8,7 @@ from temporalio.client import Client
 from temporalio.exceptions import WorkflowAlreadyStartedError
 
 from activities.newer_instances import is_newer_than_store
+from activities.open_runs import is_run_open
 from activities.options import SHARED_TASK_QUEUE, WORKFLOW_TASK_TIMEOUT
 from iarnet.errors import ChangeInProgress, Conflict
 from iarnet.models.access import ACTOR_MEMO_KEY
@@ -17,7 +18,6 @@ from iarnet.push.dispatcher import EventHandler, PushDispatcher
 from iarnet.push.poller import PollHandler, RepositoryPoller
 from iarnet.sources.base import SourceStore
 from iarnet.store.base import Clock, Store
-from workers.recovery.missing_workflows import is_workflow_running
 
 
 class NodePushes:
@@ -53,7 +53,7 @@ class TemporalChangeStarter:
 
     async def is_locked(self, app: str) -> bool:
         """Return whether the workflow `change.{app}` is running."""
-        return await is_workflow_running(self.client, f"change.{app}")
+        return await is_run_open(self.client, f"change.{app}")
 
     async def start_deployment(self, request: ChangeRequest, actor: str) -> None:
         """Start `DeployApp`, unless a restored node must leave the application alone (decision 0194)."""
