@@ -58,6 +58,8 @@ def _is_user_input(event: HistoryEvent) -> bool:
     return (
         bool(workflow_type and workflow_type not in WATCH_WORKFLOW_TYPES)
         or event.event_type == EventType.EVENT_TYPE_WORKFLOW_EXECUTION_UPDATE_ACCEPTED
+        # It returns the user's request, as the input of the next run.
+        or any('"plan_retry"' in text for text in _texts(event.marker_recorded_event_attributes))
     )
 
 
