@@ -484,6 +484,5 @@ class SecretsSettings(Value):
     """Encryption of stored secrets."""
 
     key_file: FilePath = Field(
-        description="encryption key of stored secrets and of Temporal's payloads, generated on first start with "
-        "mode 0600"
+        description="encryption key of stored secrets, generated on first start with mode 0600"
     )
