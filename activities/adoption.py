@@ -3,7 +3,7 @@
 from temporalio import activity
 
 from activities.heartbeat import auto_heartbeat
-from iarnet.control.adoption import AdoptionService
+from iarnet.federation.adoption.adoption import AdoptionService
 from iarnet.models.control import AdoptInput, AdoptResult
 
 

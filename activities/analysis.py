@@ -3,8 +3,8 @@
 from temporalio import activity
 
 from activities.heartbeat import auto_heartbeat
-from iarnet.analysis_service.base import Analyzer, is_analysis_current, is_analysis_reusable
-from iarnet.analysis_service.cache import analyze_and_store, find_analysis
+from iarnet.analysis.service.base import Analyzer, is_analysis_current, is_analysis_reusable
+from iarnet.analysis.service.cache import analyze_and_store, find_analysis
 from iarnet.errors import NotFound
 from iarnet.models.analysis import Analysis
 from iarnet.models.source import SourceSnapshot

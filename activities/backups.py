@@ -5,15 +5,14 @@ from temporalio import activity
 from activities.forced_kill import record_forced_kill
 from activities.heartbeat import auto_heartbeat
 from activities.instance_locks import InstanceLocks
-from iarnet.backups.inventory import load_data_instances
-from iarnet.backups.plans import build_backup, plan_backup
-from iarnet.backups.records import finish_backup
-from iarnet.backups.retention import select_expired
-from iarnet.backups.targets import BackupTargets
-from iarnet.backups.writer import BackupWriter
+from iarnet.data.backups.inventory import load_data_instances
+from iarnet.data.backups.plans import build_backup, plan_backup
+from iarnet.data.backups.records import finish_backup
+from iarnet.data.backups.retention import select_expired
+from iarnet.data.backups.targets import BackupTargets
+from iarnet.data.backups.writer import BackupWriter
+from iarnet.data.resources.catalog import ResourceCatalog
 from iarnet.errors import BackupError, Conflict, NotFound
-from iarnet.gateway.base import Gateways
-from iarnet.managed.catalog import ResourceCatalog
 from iarnet.models.app import AppEvent
 from iarnet.models.backup import (
     BackupPlan,
@@ -30,6 +29,7 @@ from iarnet.providers.base import Providers
 from iarnet.runtime import fault_injection
 from iarnet.store.base import Clock, Store
 from iarnet.tasks.job_containers import stop_job_runs
+from iarnet.traffic.gateway.base import Gateways
 
 
 class BackupActivities:

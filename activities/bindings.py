@@ -3,14 +3,14 @@
 from temporalio import activity
 
 from activities.heartbeat import auto_heartbeat
-from iarnet.bindings.commands import copy_data, require_server, set_password
-from iarnet.bindings.connections import name_password_secret
-from iarnet.bindings.revisions import has_bindings
-from iarnet.bindings.rotation import list_dependents, list_outdated_components, require_rotatable
-from iarnet.bindings.status import is_running
-from iarnet.bindings.validation import build_binding, require_removable
+from iarnet.data.bindings.commands import copy_data, require_server, set_password
+from iarnet.data.bindings.connections import name_password_secret
+from iarnet.data.bindings.revisions import has_bindings
+from iarnet.data.bindings.rotation import list_dependents, list_outdated_components, require_rotatable
+from iarnet.data.bindings.status import is_running
+from iarnet.data.bindings.validation import build_binding, require_removable
+from iarnet.data.resources.catalog import ResourceCatalog
 from iarnet.errors import Conflict
-from iarnet.managed.catalog import ResourceCatalog
 from iarnet.models.app import AppEvent
 from iarnet.models.resource_binding import (
     BindingPhase,

@@ -9,11 +9,11 @@ from temporalio import activity
 
 from activities.app_project import get_app_project
 from activities.heartbeat import auto_heartbeat
-from iarnet.builds.base import ImageBuilder
 from iarnet.errors import IarnetError
 from iarnet.models.activity_io import OperationInput
 from iarnet.models.hashing import compute_hash
 from iarnet.models.image import BuildRequest, BuildResult
+from iarnet.providers.builds.base import ImageBuilder
 from iarnet.runtime import fault_injection
 from iarnet.secrets.base import SecretStore, resolve_secret_references
 from iarnet.store.base import Store

@@ -10,9 +10,7 @@ from temporalio.common import WorkflowIDConflictPolicy, WorkflowIDReusePolicy
 
 from activities.heartbeat import auto_heartbeat
 from activities.options import SHARED_TASK_QUEUE
-from iarnet.certificates.base import CertificateIssuer, IssuedCertificate
 from iarnet.errors import Conflict, GatewayError, GatewayRefused, NotFound, RateLimited
-from iarnet.gateway.base import Gateway
 from iarnet.models.activity_io import CertificateStatus, DomainProblem, IssueCertificateInput, IssueCertificateResult
 from iarnet.models.app import AppEvent
 from iarnet.models.domains import AcmeChallenge, Certificate, Domain
@@ -20,6 +18,8 @@ from iarnet.models.watch_state import CertificateWatchState
 from iarnet.runtime import fault_injection
 from iarnet.secrets.base import SecretStore
 from iarnet.store.base import Clock, Store
+from iarnet.traffic.certificates.base import CertificateIssuer, IssuedCertificate
+from iarnet.traffic.gateway.base import Gateway
 
 
 async def ensure_certificate_watch(client: Client, host: str, *, changed: bool = False) -> None:

@@ -5,10 +5,11 @@ from collections.abc import Awaitable, Callable
 from temporalio import activity
 
 from activities.node_selection import NodeSelector
-from activities.prepare.revisions import revert_overrides
 from activities.rollouts import settle_rollout
-from iarnet.analysis_service.base import is_analysis_current
-from iarnet.analysis_service.cache import find_analysis
+from iarnet.analysis.service.base import is_analysis_current
+from iarnet.analysis.service.cache import find_analysis
+from iarnet.apps.prepare.revisions import revert_overrides
+from iarnet.data.resources.hints import adapt_failure
 from iarnet.errors import (
     ConfirmationRequired,
     GatewayError,
@@ -19,26 +20,25 @@ from iarnet.errors import (
     StopUnconfirmed,
     VolumeUnavailable,
 )
-from iarnet.gateway.base import Gateway
-from iarnet.gateway.noop import NoopGateway
-from iarnet.managed.hints import adapt_failure
 from iarnet.models.activity_io import BeginChangeInput, FinishChangeInput
 from iarnet.models.app import AppEvent, AppOverrides, AppStatus
 from iarnet.models.deployment import Deployment
 from iarnet.models.instance import Instance
 from iarnet.models.workflow_io import AnalyzeRequest, ChangeRequest, ChangeResult
-from iarnet.monitoring.published_ports import (
+from iarnet.monitoring.waiting_components import load_waiting_components
+from iarnet.planning.override_merge import get_requested_variables
+from iarnet.planning.retry_request import build_reset_request, is_maintenance
+from iarnet.runtime import fault_injection
+from iarnet.runtime.tracing import get_trace_id
+from iarnet.store.base import Clock, Store
+from iarnet.traffic.gateway.base import Gateway
+from iarnet.traffic.gateway.noop import NoopGateway
+from iarnet.traffic.published_ports import (
     PublishedPort,
     PublishedPortChecker,
     load_entry_providers,
     load_published_ports,
 )
-from iarnet.monitoring.waiting_components import load_waiting_components
-from iarnet.observability.tracing import get_trace_id
-from iarnet.planning.override_merge import get_requested_variables
-from iarnet.planning.retry_request import build_reset_request, is_maintenance
-from iarnet.runtime import fault_injection
-from iarnet.store.base import Clock, Store
 
 _REFUSAL_CODES = (QuotaExceeded.__name__, RolloutRefused.__name__)
 

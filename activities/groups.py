@@ -9,7 +9,7 @@ from temporalio.service import RPCError
 from activities.heartbeat import auto_heartbeat
 from activities.options import SHARED_TASK_QUEUE, WORKFLOW_TASK_TIMEOUT
 from iarnet.errors import ProviderUnavailable
-from iarnet.groups.service import GroupService
+from iarnet.federation.groups.service import GroupService
 from iarnet.models.group import GroupMembership, SwarmGroupInput
 
 _RPC_TIMEOUT = timedelta(seconds=30)

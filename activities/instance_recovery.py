@@ -8,10 +8,8 @@ from activities.app_project import get_app_project
 from activities.forced_kill import record_forced_kill
 from activities.heartbeat import auto_heartbeat
 from activities.instance_locks import InstanceLocks
-from iarnet.backups.fence import is_fenced
+from iarnet.data.backups.fence import is_fenced
 from iarnet.errors import Conflict, InstanceFailed, NotFound
-from iarnet.firewall.controller import FirewallController
-from iarnet.gateway.base import Gateways
 from iarnet.models.activity_io import RestartInput, RestartResult, VerifyInstancesInput
 from iarnet.models.app import AppEvent
 from iarnet.models.instance import Instance, InstanceSpec
@@ -23,6 +21,8 @@ from iarnet.providers.capabilities import deliver_image
 from iarnet.runtime import fault_injection
 from iarnet.secrets.base import SecretStore
 from iarnet.store.base import Clock, Store
+from iarnet.traffic.firewall.controller import FirewallController
+from iarnet.traffic.gateway.base import Gateways
 
 
 class RecoveryActivities:

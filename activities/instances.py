@@ -18,8 +18,6 @@ from activities.startup.failure_logs import attach_failure_logs
 from activities.startup.port_discovery import discover_port
 from activities.startup.readiness import wait_for_instance
 from iarnet.errors import IarnetError, StaleEpoch
-from iarnet.firewall.controller import FirewallController
-from iarnet.gateway.base import Gateways
 from iarnet.models.activity_io import OperationInput
 from iarnet.models.app import AppEvent
 from iarnet.models.instance import Instance, InstanceSpec, PortBinding
@@ -36,6 +34,8 @@ from iarnet.providers.capabilities import (
 from iarnet.runtime import fault_injection
 from iarnet.store.base import Clock, Store
 from iarnet.tasks.job_containers import stop_job_runs
+from iarnet.traffic.firewall.controller import FirewallController
+from iarnet.traffic.gateway.base import Gateways
 
 _DRAIN_TIMEOUT_S = 10.0
 # Shorter, because requests are held until the replacement is ready.

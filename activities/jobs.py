@@ -3,8 +3,8 @@
 from temporalio import activity
 
 from iarnet.errors import NotFound
-from iarnet.jobs.service import JobService
 from iarnet.models.job import ScheduledJobRequest
+from iarnet.tasks.jobs.service import JobService
 
 
 class JobActivities:

@@ -9,8 +9,8 @@ from temporalio.service import RPCError
 from activities.heartbeat import auto_heartbeat
 from activities.options import SHARED_TASK_QUEUE, WORKFLOW_TASK_TIMEOUT
 from iarnet.errors import ProviderUnavailable
+from iarnet.federation.sharing.leases import LeaseService
 from iarnet.models.sharing import LeaseInput, PeerLease
-from iarnet.sharing.leases import LeaseService
 
 
 async def notify_lease_workflow(client: Client, node: str, lease: PeerLease) -> None:

@@ -1,4 +1,4 @@
-"""Activities of `MoveComponents`. `iarnet.volumes.moves` describes each step and its errors."""
+"""Activities of `MoveComponents`. `iarnet.data.volumes.moves` describes each step and its errors."""
 
 from contextlib import suppress
 
@@ -6,10 +6,10 @@ from temporalio import activity
 
 from activities.errors import to_deployment_failure
 from activities.heartbeat import auto_heartbeat
+from iarnet.data.volumes.moves import VolumeMover
 from iarnet.errors import IarnetError, NotFound
 from iarnet.models.move import FinishMoveInput, Move, MoveStepInput, OpenMoveInput, derive_move_id
 from iarnet.models.volume_helper import VolumeChecksum
-from iarnet.volumes.moves import VolumeMover
 
 
 class MoveActivities:

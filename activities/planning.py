@@ -12,23 +12,23 @@ from activities.app_project import get_app_project
 from activities.heartbeat import auto_heartbeat
 from activities.newer_instances import check_volume_locations
 from activities.options import build_task_queue, node_task_queue
-from activities.prepare.host_ports import HostPortAllocator
-from activities.prepare.image_pins import (
+from iarnet.apps.environments.preview_domains import PreviewDomains
+from iarnet.apps.prepare.host_ports import HostPortAllocator
+from iarnet.apps.prepare.image_pins import (
     describe_image_updates,
     list_recreated_components,
     list_updated_components,
     require_deliverable_updates,
 )
-from activities.prepare.images import check_image_access, plan_builds
-from activities.prepare.network_plan import NetworkingRequest, NetworkPlan, NetworkPlanner
-from activities.prepare.placement import PlacementResult, RevisionPlacer, find_image_architectures
-from activities.prepare.revisions import RevisionResolver, TargetRevision
-from activities.prepare.rollouts import RolloutPlanner
-from activities.prepare.snapshot import AppStateSnapshot, load_app_snapshot
-from iarnet.backups.fence import require_complete_volumes
-from iarnet.bindings.revisions import describe_unmatched_bindings
-from iarnet.bindings.status import find_volume_provider
-from iarnet.environments.preview_domains import PreviewDomains
+from iarnet.apps.prepare.images import check_image_access, plan_builds
+from iarnet.apps.prepare.network_plan import NetworkingRequest, NetworkPlan, NetworkPlanner
+from iarnet.apps.prepare.placement import PlacementResult, RevisionPlacer, find_image_architectures
+from iarnet.apps.prepare.revisions import RevisionResolver, TargetRevision
+from iarnet.apps.prepare.rollouts import RolloutPlanner
+from iarnet.apps.prepare.snapshot import AppStateSnapshot, load_app_snapshot
+from iarnet.data.backups.fence import require_complete_volumes
+from iarnet.data.bindings.revisions import describe_unmatched_bindings
+from iarnet.data.bindings.status import find_volume_provider
 from iarnet.errors import (
     AlreadyExists,
     IarnetError,
@@ -38,7 +38,6 @@ from iarnet.errors import (
     StopUnconfirmed,
     VolumeUnavailable,
 )
-from iarnet.firewall.client_providers import list_client_providers
 from iarnet.models.activity_io import PrepareChangeInput
 from iarnet.models.app import Revision
 from iarnet.models.edge import Edge
@@ -49,13 +48,10 @@ from iarnet.models.plan import IrreversibleEffect, Operation, Plan
 from iarnet.models.pool import build_unknown_pool_error
 from iarnet.models.provider import ProviderState
 from iarnet.models.workflow_io import ChangeRequest, SelectProvidersRequest
-from iarnet.monitoring.published_ports import is_host_reachable
-from iarnet.placement.capacity import allocatable_resources
 from iarnet.planning.dependency_graph import dependency_closure
 from iarnet.planning.diff import DesiredInstance, InstanceDiffInput, diff_instances
 from iarnet.planning.image_pulls import add_image_pull_operations
 from iarnet.planning.irreversible_effects import find_irreversible_effects, find_unremovable_instances
-from iarnet.planning.job_runs import add_job_builds, describe_unrunnable_schedules
 from iarnet.planning.moves import require_reachable_pins
 from iarnet.planning.operation_batches import group_into_batches
 from iarnet.planning.plan_notes import (
@@ -81,8 +77,12 @@ from iarnet.planning.workload_bounds import describe_clamped_values
 from iarnet.providers.base import BuildEngines, ImageAccess, ImageCatalog, Providers
 from iarnet.providers.capabilities import get_image_store
 from iarnet.runtime import fault_injection
-from iarnet.scheduling.context import PlacementContexts
+from iarnet.scheduling.placement.capacity import allocatable_resources
 from iarnet.store.base import Clock, Store
+from iarnet.store.placement_context import PlacementContexts
+from iarnet.tasks.job_runs import add_job_builds, describe_unrunnable_schedules
+from iarnet.traffic.firewall.client_providers import list_client_providers
+from iarnet.traffic.published_ports import is_host_reachable
 
 _INGRESS_HTTPS_PORT = 443
 _MAX_PLAN_BYTES = 1_500_000

@@ -3,7 +3,7 @@
 Reconciliation takes no lock, and no change waits for it. Removals are fenced with the epoch that the application had
 when the drift was detected. Once a newer change has reached the provider, the provider rejects the removal. Until
 then the change does not rely on the resource, because it keeps only recorded instances
-(`activities.prepare.snapshot`).
+(`iarnet.apps.prepare.snapshot`).
 """
 
 import asyncio
@@ -20,8 +20,6 @@ from activities.heartbeat import auto_heartbeat
 from activities.newer_instances import report_newer_app, select_newer_apps
 from activities.options import SHARED_TASK_QUEUE
 from iarnet.errors import IarnetError, NotFound, StaleEpoch
-from iarnet.firewall.client_providers import list_client_providers
-from iarnet.gateway.base import Gateways
 from iarnet.models.access import ACTOR_MEMO_KEY, SYSTEM_ACTOR
 from iarnet.models.app import App, AppEvent
 from iarnet.models.instance import Instance
@@ -40,12 +38,14 @@ from iarnet.models.task import ACTIVE_STATES
 from iarnet.models.volume import VolumeRecord
 from iarnet.models.workflow_io import ChangeRequest
 from iarnet.models.workload import TASK_APP, is_task_app
-from iarnet.monitoring.published_ports import load_entry_providers
 from iarnet.planning.drift import CHANGING_STATUSES, StoreSnapshot, detect_drift
 from iarnet.planning.unconfirmed_volumes import select_mounted_volumes, select_unconfirmed_volumes
 from iarnet.providers.base import Provider, Providers
 from iarnet.secrets.base import SecretStore, app_secret_prefix
 from iarnet.store.base import Clock, Store
+from iarnet.traffic.firewall.client_providers import list_client_providers
+from iarnet.traffic.gateway.base import Gateways
+from iarnet.traffic.published_ports import load_entry_providers
 
 _MAX_PASSES = 3
 _APP_CHANGED_REASON = "a change to the application started meanwhile"

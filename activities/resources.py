@@ -7,11 +7,11 @@ from typing import TypeVar
 from temporalio import activity
 
 from activities.heartbeat import auto_heartbeat
-from iarnet.backups.fence import is_fenced
+from iarnet.data.backups.fence import is_fenced
+from iarnet.data.resources.catalog import ResourceCatalog
+from iarnet.data.resources.changes import check_deletion, find_resource_app, plan_deployment, require_no_clients
+from iarnet.data.resources.external import apply_url, forget_resource, require_resource_url, store_password
 from iarnet.errors import Conflict, IarnetError, NotFound, ProviderRefused
-from iarnet.managed.catalog import ResourceCatalog
-from iarnet.managed.changes import check_deletion, find_resource_app, plan_deployment, require_no_clients
-from iarnet.managed.external import apply_url, forget_resource, require_resource_url, store_password
 from iarnet.models.activity_io import RestartInput
 from iarnet.models.backup import derive_record_id
 from iarnet.models.managed_resource import ManagedResource, ResourceHealth

@@ -4,14 +4,14 @@ from temporalio import activity
 
 from activities.heartbeat import auto_heartbeat
 from activities.instance_locks import InstanceLocks
-from iarnet.backups.fence import list_incomplete
-from iarnet.backups.inventory import load_data_instances
-from iarnet.backups.plans import build_backup, check_restore, plan_previous_backup, plan_restore
-from iarnet.backups.records import finish_restore
-from iarnet.backups.restorer import Restorer
+from iarnet.data.backups.fence import list_incomplete
+from iarnet.data.backups.inventory import load_data_instances
+from iarnet.data.backups.plans import build_backup, check_restore, plan_previous_backup, plan_restore
+from iarnet.data.backups.records import finish_restore
+from iarnet.data.backups.restorer import Restorer
+from iarnet.data.resources.catalog import ResourceCatalog
+from iarnet.data.resources.creation import build_deploy_request
 from iarnet.errors import IarnetError, NotFound
-from iarnet.managed.catalog import ResourceCatalog
-from iarnet.managed.creation import build_deploy_request
 from iarnet.models.backup import (
     BackupPlan,
     BackupRequest,

@@ -3,8 +3,8 @@
 from temporalio import activity
 
 from activities.heartbeat import auto_heartbeat
+from iarnet.apps.retention.pruner import Pruner
 from iarnet.models.retention import PruneReport, PruneRequest
-from iarnet.retention.pruner import Pruner
 
 
 class RetentionActivities:

@@ -8,14 +8,14 @@ from temporalio.common import WorkflowIDConflictPolicy, WorkflowIDReusePolicy
 
 from activities.heartbeat import auto_heartbeat
 from activities.options import SHARED_TASK_QUEUE, WORKFLOW_TASK_TIMEOUT
+from iarnet.apps.rollouts.lifecycle import Readings, activate_rollout, advance_rollout, close_rollout
 from iarnet.errors import GatewayError, NotFound
-from iarnet.gateway.base import Gateway
 from iarnet.models.access import ACTOR_MEMO_KEY, SYSTEM_ACTOR
 from iarnet.models.activity_io import FinishChangeInput
 from iarnet.models.rollout import ACTIVE_STATUSES, ENDING_STATUSES, Rollout, RolloutRequest, RolloutStatus
-from iarnet.planning.rollout_lifecycle import Readings, activate_rollout, advance_rollout, close_rollout
 from iarnet.runtime import fault_injection
 from iarnet.store.base import Clock, Store
+from iarnet.traffic.gateway.base import Gateway
 
 _REFRESH_TIMEOUT_S = 3.0
 _CRASH_EVENTS = ("instance.restarted", "instance.restart-failed", "instance.crash-loop")

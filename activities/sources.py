@@ -6,13 +6,13 @@ from temporalio import activity
 
 from activities.errors import may_be_last_attempt
 from activities.heartbeat import auto_heartbeat
-from iarnet.builds.base import ImageBuilder
-from iarnet.environments.promotions import list_released_image_apps
+from iarnet.apps.environments.promotions import list_released_image_apps
 from iarnet.errors import IarnetError, NotFound, RefNotFound, StaleEpoch
 from iarnet.models.app import App, AppEvent
 from iarnet.models.source import GitSource
 from iarnet.models.variables import variable_secret_prefix
 from iarnet.models.workflow_io import ChangeRequest, ImportAppResult, ImportRequest
+from iarnet.providers.builds.base import ImageBuilder
 from iarnet.runtime import fault_injection
 from iarnet.secrets.base import SecretStore, app_secret_prefix, webhook_secret_name
 from iarnet.sources.base import SourceStore

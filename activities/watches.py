@@ -15,7 +15,7 @@ from activities.newer_instances import is_newer_than_store, report_newer_app, re
 from activities.open_runs import is_run_open
 from activities.options import SHARED_TASK_QUEUE, WORKFLOW_TASK_TIMEOUT
 from activities.reconcile import start_reconciliation
-from iarnet.backups.fence import list_incomplete
+from iarnet.data.backups.fence import list_incomplete
 from iarnet.errors import NotFound, ProviderError
 from iarnet.models.access import ACTOR_MEMO_KEY, SYSTEM_ACTOR
 from iarnet.models.activity_io import FollowProviderInput, ProviderEventBatch, RestartInput

@@ -8,7 +8,7 @@ import structlog
 from starlette.requests import HTTPConnection
 
 from api.context import ApiContext
-from iarnet.audit.log import AuditLog
+from iarnet.access.audit.log import AuditLog
 from iarnet.errors import Forbidden, IarnetError, TooManyRequests, Unauthorized
 from iarnet.models.access import ANONYMOUS, Action, Resource
 from iarnet.models.audit import AuditEntry, AuditFilter, AuditOutcome

@@ -16,33 +16,33 @@ from temporalio.client import Client
 from api.rate_limits import RateLimiter
 from api.temporal_health import TemporalHealth
 from api.views.measurement_cache import MeasurementCache
-from iarnet.alerts.sender import NotificationSender
-from iarnet.analysis_service.base import ManifestAnalyzer
-from iarnet.audit.log import AuditLog
+from iarnet.access.audit.log import AuditLog
+from iarnet.access.identity.services import IdentityServices
+from iarnet.analysis.service.base import ManifestAnalyzer
 from iarnet.config.auth import AuthSettings
 from iarnet.config.sections import TemporalSettings
-from iarnet.control.adoption import AdoptionService
-from iarnet.gateway.base import Gateway
-from iarnet.groups.service import GroupService
-from iarnet.identity.services import IdentityServices
-from iarnet.managed.catalog import ResourceCatalog
+from iarnet.data.resources.catalog import ResourceCatalog
+from iarnet.federation.adoption.adoption import AdoptionService
+from iarnet.federation.groups.service import GroupService
+from iarnet.federation.sharing.leases import LeaseService
 from iarnet.models.analysis import Analysis
 from iarnet.models.provider import ProviderHealth, ProviderInspection, ProviderRegistration
 from iarnet.models.scheduler import PolicyName
 from iarnet.models.source import GitSource, RemoteRefs
 from iarnet.models.workflow_io import ReplayReport
+from iarnet.monitoring.alerts.sender import NotificationSender
 from iarnet.monitoring.host_monitor import HostMonitor
-from iarnet.monitoring.published_ports import PublishedPortChecker
+from iarnet.monitoring.node_log.log_buffer import LogBuffer
 from iarnet.network.base import NetworkControl
-from iarnet.observability.log_buffer import LogBuffer
 from iarnet.providers.base import ImageCatalog, Providers
-from iarnet.registries.client import RegistryClient
+from iarnet.providers.registries.client import RegistryClient
 from iarnet.secrets.base import SecretStore
-from iarnet.services.registry import ServiceRegistry
-from iarnet.sharing.leases import LeaseService
 from iarnet.sources.base import CodeRepository
 from iarnet.store.base import Store
 from iarnet.tasks.service import TaskService
+from iarnet.traffic.gateway.base import Gateway
+from iarnet.traffic.published_ports import PublishedPortChecker
+from iarnet.traffic.service_registry.registry import ServiceRegistry
 
 if TYPE_CHECKING:
     from iarnet.network.membership.service import Membership

@@ -7,18 +7,18 @@ from api.context import ApiContext
 from api.runs.starter import RunAccepted, WorkflowStarter
 from api.schemas.resources import CreateResourceBody, ResourceAccepted, UpdateResourceBody
 from api.views.managed_resources import load_resource_views
-from iarnet.errors import ChangeInProgress, Conflict, InvalidInput
-from iarnet.managed.capacity import hold_capacity, release_capacity
-from iarnet.managed.changes import check_deletion, plan_deployment
-from iarnet.managed.creation import build_resource, create_resource
-from iarnet.managed.external import (
+from iarnet.data.resources.capacity import hold_capacity, release_capacity
+from iarnet.data.resources.changes import check_deletion, plan_deployment
+from iarnet.data.resources.creation import build_resource, create_resource
+from iarnet.data.resources.external import (
     apply_url,
     forget_resource,
     require_allowed_host,
     require_resource_url,
     store_password,
 )
-from iarnet.managed.monitor import ResourceMonitor
+from iarnet.data.resources.monitor import ResourceMonitor
+from iarnet.errors import ChangeInProgress, Conflict, InvalidInput
 from iarnet.models.access import Action, Resource
 from iarnet.models.managed_resource import ManagedResource
 from iarnet.models.project import ProjectFilter

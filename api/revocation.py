@@ -5,8 +5,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 
 from api.errors import to_iarnet_error
+from iarnet.access.identity.verifier import UserPrincipal
 from iarnet.errors import IarnetError, Unauthorized
-from iarnet.identity.verifier import UserPrincipal
 
 _CANCEL_INTERVAL_S = 5.0
 """A handler that suppresses the cancellation is cancelled again, after enough time for an ordinary cleanup."""

@@ -19,8 +19,8 @@ from api.rate_limits import RateLimiter
 from bench.load_generator import LoadGenerator
 from bench.options import Options
 from bench.report import BenchmarkResult, format_latencies
+from iarnet.access.identity.services import IdentityServices
 from iarnet.config.auth import AuthSettings
-from iarnet.identity.services import IdentityServices
 from iarnet.models.access import ROLES, RoleBinding
 from iarnet.models.source import GitSource
 from iarnet.secrets.encrypted_store import EncryptedSecretStore

@@ -16,8 +16,15 @@ from typing import NamedTuple
 from bench.load_generator import LoadGenerator
 from bench.options import Options
 from bench.report import BenchmarkResult
+from iarnet.apps.autoscaling.decisions import (
+    HISTORY_STEP_S,
+    SEASON_S,
+    TOLERANCE,
+    Load,
+    decide_replicas,
+    predict_increase,
+)
 from iarnet.models.autoscaler import Recommendation, ScalingPolicy
-from iarnet.planning.autoscaling import HISTORY_STEP_S, SEASON_S, TOLERANCE, Load, decide_replicas, predict_increase
 
 DAYS = 14
 TARGET_PER_S = 50.0

@@ -27,10 +27,10 @@ from bench.gateway_fixture import (
 from bench.load_generator import LoadGenerator, RequestRecord, read_request_log, stop_process
 from bench.options import Options
 from bench.report import BenchmarkResult
-from iarnet.gateway.envoy.process import local
-from iarnet.gateway.envoy.process.paths import EnvoyPaths, prepare_envoy_paths
+from iarnet.models.provider import LOCAL_PROVIDER_ID
 from iarnet.models.traffic import Endpoint
-from iarnet.providers.base import LOCAL_PROVIDER_ID
+from iarnet.traffic.gateway.envoy.process import local
+from iarnet.traffic.gateway.envoy.process.paths import EnvoyPaths, prepare_envoy_paths
 
 RATE = 2000
 RESPONSE_DELAY_MS = 5

@@ -17,16 +17,16 @@ import psutil
 from bench.load_generator import stop_process
 from iarnet.config.sections import DockerSettings
 from iarnet.config.settings import Settings
-from iarnet.gateway.base import Gateway
-from iarnet.gateway.envoy.process import local
-from iarnet.gateway.envoy.process.paths import EnvoyPaths, prepare_envoy_paths
 from iarnet.models.instance import Instance
+from iarnet.models.provider import LOCAL_PROVIDER_ID
 from iarnet.models.source import GitSource
 from iarnet.models.traffic import Service
-from iarnet.providers.base import LOCAL_PROVIDER_ID
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from iarnet.store.base import Store
 from iarnet.store.factory import open_store
+from iarnet.traffic.gateway.base import Gateway
+from iarnet.traffic.gateway.envoy.process import local
+from iarnet.traffic.gateway.envoy.process.paths import EnvoyPaths, prepare_envoy_paths
 from workers.wiring.local_envoy import start_local_gateway
 
 APP = "shop"

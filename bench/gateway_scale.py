@@ -13,12 +13,12 @@ from bench.gateway_fixture import make_service
 from bench.load_generator import LoadGenerator
 from bench.options import Options
 from bench.report import BenchmarkResult, format_latencies
-from iarnet.gateway.envoy.config.resources import XdsResources, build_xds_resources
-from iarnet.gateway.envoy.process import local
-from iarnet.gateway.envoy.process.paths import prepare_envoy_paths
-from iarnet.gateway.envoy.xds.server import AdsServer
+from iarnet.models.provider import LOCAL_PROVIDER_ID
 from iarnet.models.traffic import Endpoint, Route, RouteBackend
-from iarnet.providers.base import LOCAL_PROVIDER_ID
+from iarnet.traffic.gateway.envoy.config.resources import XdsResources, build_xds_resources
+from iarnet.traffic.gateway.envoy.process import local
+from iarnet.traffic.gateway.envoy.process.paths import prepare_envoy_paths
+from iarnet.traffic.gateway.envoy.xds.server import AdsServer
 
 APPS = 1000
 MIB = 2**20

@@ -35,19 +35,19 @@ from bench.corpora.known_broken import KNOWN_BROKEN
 from bench.docker_engine import engine_url
 from bench.report import BenchmarkResult, format_table
 from iarnet.analysis.engine import analyze
-from iarnet.builds.build_log import BuildLog
-from iarnet.builds.buildkit import run_build
-from iarnet.builds.context import (
+from iarnet.errors import IarnetError
+from iarnet.models.analysis import Analysis
+from iarnet.models.component import UNPRIVILEGED_CAPABILITIES, Component
+from iarnet.providers.builds.build_log import BuildLog
+from iarnet.providers.builds.buildkit import run_build
+from iarnet.providers.builds.context import (
     CONTEXT_DOCKERFILE,
     dockerignore_exceptions_for_copy,
     parse_dockerignore,
     write_build_context,
 )
-from iarnet.builds.dockerfile_compat import DockerfileOptions, adapt_dockerfile_for_engine
-from iarnet.builds.dockerfile_syntax import read_dockerfile
-from iarnet.errors import IarnetError
-from iarnet.models.analysis import Analysis
-from iarnet.models.component import UNPRIVILEGED_CAPABILITIES, Component
+from iarnet.providers.builds.dockerfile_compat import DockerfileOptions, adapt_dockerfile_for_engine
+from iarnet.providers.builds.dockerfile_syntax import read_dockerfile
 from iarnet.sources.directory_tree import DirectoryTree
 
 GOAL = 0.9

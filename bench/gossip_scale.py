@@ -8,10 +8,10 @@ from bench.load_generator import LoadGenerator
 from bench.options import Options
 from bench.report import BenchmarkResult
 from chaos.gossip.world import Host, World
-from iarnet.gossip.messages import Ack, Hello, Message, Ping
-from iarnet.gossip.table import Record, Table
 from iarnet.models.network import AdvertisedProvider, NodeLoad
 from iarnet.models.resources import GIB, Resources
+from iarnet.network.gossip.messages import Ack, Hello, Message, Ping
+from iarnet.network.gossip.table import Record, Table
 
 LINK_DELAY_S = 0.05
 STEADY_S = 120.0

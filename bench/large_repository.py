@@ -14,7 +14,7 @@ from temporalio.testing import ActivityEnvironment
 from activities.analysis import AnalysisActivities
 from bench.report import BenchmarkResult
 from iarnet.analysis.engine import analyze
-from iarnet.analysis_service.local import BuiltInAnalyzer
+from iarnet.analysis.service.local import BuiltInAnalyzer
 from iarnet.models.source import GitSource
 from iarnet.models.workflow_io import AnalyzeRequest
 from iarnet.sources.git import GitSourceStore

@@ -15,10 +15,10 @@ from bench.load_generator import LoadGenerator
 from bench.options import Options
 from bench.report import BenchmarkResult, format_latencies
 from iarnet.analysis.engine import analyze
-from iarnet.analysis_service.local import BuiltInAnalyzer
-from iarnet.builds.unavailable_builder import UnavailableImageBuilder
+from iarnet.analysis.service.local import BuiltInAnalyzer
 from iarnet.models.source import GitSource
 from iarnet.models.workflow_io import AnalyzeRequest, ImportRequest
+from iarnet.providers.builds.unavailable_builder import UnavailableImageBuilder
 from iarnet.sources.git import GitSourceStore
 from iarnet.sources.subprocess_runner import run_process
 from iarnet.store.factory import open_store

@@ -12,7 +12,7 @@ from bench.placement_cases import build_peer, build_queue, build_snapshot
 from bench.report import BenchmarkResult
 from iarnet.models.provider import ProviderState
 from iarnet.models.resources import GIB, Resources
-from iarnet.placement.task_queue import plan_dispatch
+from iarnet.scheduling.queue.task_queue import plan_dispatch
 
 CASES = 200
 _GOAL = 0.02

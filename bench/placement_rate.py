@@ -11,7 +11,7 @@ from bench.report import BenchmarkResult
 from iarnet.models.resources import GIB, Resources
 from iarnet.models.scheduler import POLICY_NAMES
 from iarnet.models.task_queue import QueueSnapshot
-from iarnet.placement.task_queue import plan_dispatch
+from iarnet.scheduling.queue.task_queue import plan_dispatch
 
 PROVIDERS = 1000
 QUEUE_LENGTHS = (10_000, 1000)

@@ -13,7 +13,7 @@ from bench.report import BenchmarkResult
 from iarnet.config.services import ServiceGatewaySettings
 from iarnet.config.settings import Settings
 from iarnet.models.service_registry import ServiceId, ServiceSpec
-from iarnet.services.targets import KEY_HEADER
+from iarnet.traffic.service_registry.targets import KEY_HEADER
 from workers.wiring.services import open_service_registry
 
 RATE = 10_000

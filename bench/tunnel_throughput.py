@@ -13,16 +13,16 @@ from bench.gateway_fixture import APP, COMPONENT, free_port, make_service
 from bench.load_generator import LoadGenerator
 from bench.options import Options
 from bench.report import BenchmarkResult
-from iarnet.gateway.envoy.config.resources import build_xds_resources
-from iarnet.gateway.envoy.config.tunnel_protocol import encode_key_hash
-from iarnet.gateway.envoy.process import local
-from iarnet.gateway.envoy.process.admin import EnvoyAdminClient
-from iarnet.gateway.envoy.process.paths import prepare_envoy_paths
-from iarnet.gateway.envoy.xds.server import AdsServer
-from iarnet.gateway.tunnels.identity import load_identity
-from iarnet.gateway.tunnels.sync import TunnelHost, TunnelSync
 from iarnet.models.traffic import Endpoint, PortProtocol
 from iarnet.models.tunnels import AppTunnels, Participant, TunnelAddress
+from iarnet.traffic.gateway.envoy.config.resources import build_xds_resources
+from iarnet.traffic.gateway.envoy.config.tunnel_protocol import encode_key_hash
+from iarnet.traffic.gateway.envoy.process import local
+from iarnet.traffic.gateway.envoy.process.admin import EnvoyAdminClient
+from iarnet.traffic.gateway.envoy.process.paths import prepare_envoy_paths
+from iarnet.traffic.gateway.envoy.xds.server import AdsServer
+from iarnet.traffic.gateway.tunnels.identity import load_identity
+from iarnet.traffic.gateway.tunnels.sync import TunnelHost, TunnelSync
 
 _GOAL = 0.9
 _SIZE_MIB = 128

@@ -10,7 +10,7 @@ from pathlib import Path
 
 from chaos.memory_provider import MemoryProviderProxy
 from iarnet.config.settings import Settings, load_settings
-from iarnet.observability import logging
+from iarnet.monitoring.node_log import logging
 from iarnet.providers.base import Provider
 from workers import node
 from workers.process import data_directory, node_mode, roles

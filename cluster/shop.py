@@ -7,9 +7,9 @@ from pathlib import Path
 
 from cluster.hosts import ClusterError, run_program
 from iarnet.config.settings import load_settings
-from iarnet.docker_engine.registries import allow_any_pull
 from iarnet.models.image import BuildRequest
 from iarnet.models.source import GitSource
+from iarnet.providers.docker_engine.registries import allow_any_pull
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from workers.node import utc_now
 from workers.wiring.analysis import create_analyzer, create_source_store

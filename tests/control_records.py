@@ -3,7 +3,7 @@
 from datetime import UTC, datetime
 from typing import Any
 
-from iarnet.control.records import sign_record
+from iarnet.federation.adoption.records import sign_record
 from iarnet.models.app import App, Revision
 from iarnet.models.component import Component
 from iarnet.models.control import AppState, ControlClaim, ControlRecord

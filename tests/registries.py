@@ -2,8 +2,8 @@
 
 from iarnet.errors import ImageUnavailable
 from iarnet.models.registry import RegistryCredential
-from iarnet.registries.client import RegistryClient
-from iarnet.registries.credentials import RegistryCredentials
+from iarnet.providers.registries.client import RegistryClient
+from iarnet.providers.registries.credentials import RegistryCredentials
 from iarnet.secrets.base import SecretStore
 
 REJECTED_PASSWORD = "rejected-password"

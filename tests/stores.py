@@ -7,7 +7,7 @@ from pathlib import Path
 
 from sqlalchemy import create_engine
 
-from iarnet.audit.log import AuditLog
+from iarnet.access.audit.log import AuditLog
 from iarnet.store.alembic_runner import run_migrations
 from iarnet.store.base import Clock, Store
 from iarnet.store.factory import open_store

@@ -4,7 +4,6 @@ from datetime import datetime
 from decimal import Decimal
 from typing import Any
 
-from iarnet.metering.reports import CostReport, build_report
 from iarnet.models.cost import CostGrouping, Period, UsageFilter, to_milliseconds
 from iarnet.models.lease import Lease
 from iarnet.models.provider import ProviderHealth, ProviderInfo, ProviderState
@@ -12,6 +11,7 @@ from iarnet.models.resources import Capacity, Resources
 from iarnet.models.scheduler import ProviderAttributes
 from iarnet.models.sharing import PeerLease, Scope
 from iarnet.models.usage import InstanceReading, Usage, UsageReport
+from iarnet.monitoring.metering.reports import CostReport, build_report
 from iarnet.store.base import Store
 
 HOUR = 3600

@@ -35,8 +35,6 @@ from activities.moves import MoveActivities
 from activities.node_selection import NodeSelectionActivities, multi_node_selector, standalone_node_selector
 from activities.open_runs import is_run_open
 from activities.planning import PlanningActivities
-from activities.prepare.host_ports import HostPortAllocator
-from activities.prepare.revisions import RevisionResolver
 from activities.reconcile import ReconcileActivities
 from activities.resources import ResourceActivities
 from activities.retention import RetentionActivities
@@ -46,56 +44,59 @@ from activities.watches import WatchActivities
 from api.access import create_authenticator
 from api.context import ApiContext
 from api.rate_limits import RateLimiter
+from iarnet.access.audit.log import AuditLog
+from iarnet.access.identity.verifier import CredentialVerifier
 from iarnet.analysis.overrides import apply_overrides
-from iarnet.analysis_service.project_paths import ProjectPathResolver
-from iarnet.audit.log import AuditLog
-from iarnet.autoscaling.controller import AutoscalingController
-from iarnet.builds.image_tags import name_built_image
-from iarnet.builds.pool import BuilderPool
+from iarnet.analysis.service.project_paths import ProjectPathResolver
+from iarnet.apps.autoscaling.controller import AutoscalingController
+from iarnet.apps.environments.preview_domains import PreviewDomains
+from iarnet.apps.environments.preview_triggers import PreviewTriggers
+from iarnet.apps.prepare.host_ports import HostPortAllocator
+from iarnet.apps.prepare.revisions import RevisionResolver
+from iarnet.apps.retention.janitor import run_retention_janitor
+from iarnet.apps.retention.pruner import Pruner
 from iarnet.config.settings import LoadedSettings, Settings
-from iarnet.environments.preview_domains import PreviewDomains
-from iarnet.environments.preview_triggers import PreviewTriggers
+from iarnet.data.resources.catalog import ResourceCatalog, load_catalog
+from iarnet.data.resources.monitor import ResourceMonitor
+from iarnet.data.volumes.lifecycle import VolumeHelpers
+from iarnet.data.volumes.moves import VolumeMover
 from iarnet.errors import PrerequisiteMissing
-from iarnet.firewall.controller import FirewallController
-from iarnet.gateway.composite import CompositeGateway
-from iarnet.gateway.mesh import GatewayMesh
-from iarnet.gateway.refresh_loop import run_gateway_refresh_loop
-from iarnet.identity.verifier import CredentialVerifier
-from iarnet.managed.catalog import ResourceCatalog, load_catalog
-from iarnet.managed.monitor import ResourceMonitor
-from iarnet.metering.record_exchange import RecordExchange
+from iarnet.federation.sharing.traffic import BorrowedGateways
+from iarnet.models.provider import LOCAL_CLUSTER_ID
 from iarnet.models.resources import ProviderLimits, Resources
 from iarnet.monitoring.availability_recorder import AvailabilityRecorder
 from iarnet.monitoring.host_monitor import HostMonitor
 from iarnet.monitoring.log_collector import AppLogCollector
+from iarnet.monitoring.metering.record_exchange import RecordExchange
+from iarnet.monitoring.node_log import logging
+from iarnet.monitoring.node_log.log_buffer import LogBuffer
 from iarnet.monitoring.provider_monitor import ProviderMonitor
 from iarnet.monitoring.registry import ProviderMonitorRegistry
 from iarnet.monitoring.usage_recorder import run_traffic_recorder
 from iarnet.network.base import PeerMethods
 from iarnet.network.calls import NodePeerCalls
 from iarnet.network.loopback import LoopbackCalls
-from iarnet.observability import logging
-from iarnet.observability.log_buffer import LogBuffer
 from iarnet.planning.publish_policy import PublishPolicy
-from iarnet.providers.base import LOCAL_CLUSTER_ID, Provider
+from iarnet.providers.base import Provider
+from iarnet.providers.builds.image_tags import name_built_image
+from iarnet.providers.builds.pool import BuilderPool
 from iarnet.providers.docker.factory import DockerOptions, default_docker_sockets
+from iarnet.providers.registries.credentials import RegistryCredentials
 from iarnet.providers.registry import ProviderRegistry
-from iarnet.registries.credentials import RegistryCredentials
-from iarnet.retention.janitor import run_retention_janitor
-from iarnet.retention.pruner import Pruner
 from iarnet.runtime import fault_injection
 from iarnet.runtime.address_file import publish_address
 from iarnet.runtime.local_health import NodeEventLoop
 from iarnet.runtime.ssrf_guard import HostAllowlist
-from iarnet.scheduling.context import PlacementContexts
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, load_or_create_encryption_key
-from iarnet.sharing.traffic import BorrowedGateways
 from iarnet.sources.code_repository import GitCodeRepository
 from iarnet.sources.git import GitSourceStore
 from iarnet.store.factory import open_store
+from iarnet.store.placement_context import PlacementContexts
 from iarnet.store.sql import SqlStore
-from iarnet.volumes.lifecycle import VolumeHelpers
-from iarnet.volumes.moves import VolumeMover
+from iarnet.traffic.firewall.controller import FirewallController
+from iarnet.traffic.gateway.composite import CompositeGateway
+from iarnet.traffic.gateway.mesh import GatewayMesh
+from iarnet.traffic.gateway.refresh_loop import run_gateway_refresh_loop
 from workers import pools
 from workers.pools import ActivityGroups
 from workers.process import data_directory, node_mode, roles

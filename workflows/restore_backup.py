@@ -36,7 +36,7 @@ class RestoreBackup:
     """Workflow that verifies a backup in scratch volumes, and then replaces an application's data with those.
 
     The earlier data is backed up first, and is put back if the replacement fails. Once the replacement has begun, a
-    cancellation has no effect, and after a termination, `iarnet.backups.fence` keeps the instances stopped.
+    cancellation has no effect, and after a termination, `iarnet.data.backups.fence` keeps the instances stopped.
     """
 
     @single_input_workflow_init

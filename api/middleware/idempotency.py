@@ -30,6 +30,7 @@ from api.idempotency import (
     read_idempotency_key,
 )
 from api.permissions import is_public, list_checks
+from iarnet.access.identity.verifier import UserPrincipal
 from iarnet.errors import (
     IarnetError,
     IdempotencyKeyReused,
@@ -38,7 +39,6 @@ from iarnet.errors import (
     RequestInProgress,
     RequestOutcomeUnknown,
 )
-from iarnet.identity.verifier import UserPrincipal
 from iarnet.models.access import Principal, Resource
 
 # It only selects the error for a duplicate. A request that takes longer still stores its response.

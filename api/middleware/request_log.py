@@ -10,7 +10,7 @@ from starlette.datastructures import Headers, MutableHeaders
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from api.errors import log_internal_error, problem_response
-from iarnet.observability import tracing
+from iarnet.runtime import tracing
 
 log = structlog.get_logger("api.access")
 

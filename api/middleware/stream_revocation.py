@@ -10,8 +10,8 @@ from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from api.errors import to_problem_details
 from api.revocation import RevocationWatch
+from iarnet.access.identity.verifier import UserPrincipal
 from iarnet.errors import IarnetError, Unauthorized
-from iarnet.identity.verifier import UserPrincipal
 
 
 @dataclass(frozen=True)

@@ -10,12 +10,12 @@ from api.alert_scope import AlertScopeDep, VisibleScopesDep
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import PrincipalDep, require
-from iarnet.alerts.delivery import get_retry_time
 from iarnet.errors import Conflict, DeliveryFailed, InvalidUrl, NotFound
 from iarnet.models.alert import DeliveryStatus, Receiver, ReceiverRecord, receiver_secret_prefix
 from iarnet.models.alert_rule import ReceiverName, Severity
 from iarnet.models.base import Timestamp, Value
 from iarnet.models.project import is_visible
+from iarnet.monitoring.alerts.delivery import get_retry_time
 
 router = APIRouter(prefix="/api/v1/alert-receivers", tags=["alerts"])
 

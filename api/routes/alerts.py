@@ -11,13 +11,13 @@ from api.alert_scope import AlertScopeDep, VisibleScopesDep
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import PrincipalDep, require
-from iarnet.alerts.rules import RuleSet
 from iarnet.errors import Conflict, InvalidInput, NotFound
 from iarnet.models.access import Resource
 from iarnet.models.alert import Alert, AlertId, Silence, SilenceMatchers
 from iarnet.models.alert_rule import AlertRule, AlertRuleSpec, RuleName, rule_not_found_error
 from iarnet.models.base import STRICT_NUMBER, AppName, StrictBoolean, Value
 from iarnet.models.project import is_visible
+from iarnet.monitoring.alerts.rules import RuleSet
 from iarnet.store.base import Store
 
 router = APIRouter(prefix="/api/v1", tags=["alerts"])

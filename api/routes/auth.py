@@ -23,10 +23,10 @@ from api.schemas.auth import (
     SignInMethods,
     TokenPair,
 )
+from iarnet.access.identity.single_sign_on import SingleSignOn
+from iarnet.access.identity.verifier import UserPrincipal
 from iarnet.config.auth import OIDC_CALLBACK_PATH
 from iarnet.errors import Conflict, IdentityProviderError, NotFound
-from iarnet.identity.single_sign_on import SingleSignOn
-from iarnet.identity.verifier import UserPrincipal
 
 _PREFIX = "/api/auth"
 _NO_STORE = {"Cache-Control": "no-store"}

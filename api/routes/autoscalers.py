@@ -10,10 +10,10 @@ from api.errors import error_responses
 from api.permissions import require
 from api.validation.reference_checks import check_component_exists
 from api.validation.resource_apps import ORDINARY_APP
+from iarnet.apps.autoscaling.replicas import find_scaling_obstacle
 from iarnet.errors import Conflict, NotFound
 from iarnet.models.autoscaler import Autoscaler, AutoscalerStatus, ScalingPolicy
 from iarnet.models.base import AppName, ComponentName, Value
-from iarnet.planning.autoscaled_replicas import find_scaling_obstacle
 from iarnet.store.base import Store
 
 router = APIRouter(prefix="/api/v1/apps/{app}/autoscalers", tags=["changes"])

@@ -14,7 +14,7 @@ from api.errors import error_responses
 from api.permissions import PrincipalDep, ProjectDep, VisibleProjectsDep, require
 from api.schemas.requests import PlainText, SecretName
 from api.secret_scope import SecretScope, SecretScopeDep
-from iarnet.backups.targets import build_local_target
+from iarnet.data.backups.targets import build_local_target
 from iarnet.errors import (
     AlreadyExists,
     BackupError,

@@ -10,8 +10,9 @@ from api.deps import ContextDep, StarterDep
 from api.errors import error_responses
 from api.permissions import AccessDep, VisibleProjectsDep, authorize_resource, require
 from api.runs.starter import RunAccepted, WorkflowStarter
-from iarnet.backups.inventory import load_data_instances
-from iarnet.backups.plans import build_backup, check_restore, plan_backup, plan_restore
+from iarnet.data.backups.inventory import load_data_instances
+from iarnet.data.backups.plans import build_backup, check_restore, plan_backup, plan_restore
+from iarnet.data.resources.creation import build_resource, create_resource
 from iarnet.errors import (
     AlreadyExists,
     ChangeInProgress,
@@ -22,7 +23,6 @@ from iarnet.errors import (
     NotFound,
     PrerequisiteMissing,
 )
-from iarnet.managed.creation import build_resource, create_resource
 from iarnet.models.access import Resource
 from iarnet.models.backup import (
     BACKUP_ID_PATTERN,

@@ -9,9 +9,9 @@ from api.deps import ContextDep, StarterDep
 from api.errors import error_responses
 from api.permissions import PrincipalDep, authorize_resource, require
 from api.runs.starter import RunAccepted
-from iarnet.bindings.rotation import require_rotatable
-from iarnet.bindings.status import BindingStatus, describe_binding
-from iarnet.bindings.validation import build_binding, require_removable
+from iarnet.data.bindings.rotation import require_rotatable
+from iarnet.data.bindings.status import BindingStatus, describe_binding
+from iarnet.data.bindings.validation import build_binding, require_removable
 from iarnet.errors import (
     AlreadyExists,
     ChangeInProgress,

@@ -25,6 +25,7 @@ from api.validation.resource_apps import ORDINARY_APP
 from api.variables import VariableOverrides, convert_variables
 from api.views.apps import load_current_revision
 from iarnet.analysis.overrides import validate_override_values
+from iarnet.apps.rollouts.lifecycle import is_dropped_candidate
 from iarnet.errors import (
     ChangeInProgress,
     Conflict,
@@ -51,7 +52,6 @@ from iarnet.planning.retry_request import (
     is_failed_deployment_held,
     trim_request_for_retry,
 )
-from iarnet.planning.rollout_lifecycle import is_dropped_candidate
 from iarnet.store.base import Store
 
 router = APIRouter(prefix="/api/v1/apps/{app}", tags=["changes"])

@@ -11,11 +11,17 @@ from api.errors import error_responses
 from api.permissions import PrincipalDep, SelectedProjectDep, VisibleProjectsDep, require
 from api.schemas.requests import PlainText
 from iarnet.errors import NotFound
-from iarnet.metering.advice import CostAdviceList, list_advice
-from iarnet.metering.csv_export import format_csv
-from iarnet.metering.reports import CostReport, OwnerUsageRecord, build_report, describe_record, resolve_period
 from iarnet.models.base import Value
 from iarnet.models.cost import CostGrouping, UsageFilter
+from iarnet.monitoring.metering.advice import CostAdviceList, list_advice
+from iarnet.monitoring.metering.csv_export import format_csv
+from iarnet.monitoring.metering.reports import (
+    CostReport,
+    OwnerUsageRecord,
+    build_report,
+    describe_record,
+    resolve_period,
+)
 
 router = APIRouter(prefix="/api/v1/costs", tags=["costs"])
 

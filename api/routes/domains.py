@@ -158,7 +158,7 @@ def _parse_uploaded_certificate(context: ApiContext, body: DomainBody, host: str
     if body.chain is None or body.key is None:
         return None
     # Imported lazily: loading the X.509 library takes longer than most requests.
-    from iarnet.certificates.validation import validate_certificate
+    from iarnet.traffic.certificates.validation import validate_certificate
 
     return validate_certificate(body.chain, body.key, host, context.clock())
 

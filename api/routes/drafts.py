@@ -15,11 +15,11 @@ from api.runs.status import WorkflowRunMonitor
 from api.schemas.requests import OverrideMap
 from iarnet.analysis.export_comparison import compare_export
 from iarnet.analysis.overrides import apply_overrides
+from iarnet.analysis.service.base import is_analysis_current
+from iarnet.analysis.service.cache import find_analysis
+from iarnet.analysis.service.removals import check_removals
 from iarnet.analysis.service_catalog import BACKING_SERVICES
 from iarnet.analysis.yaml_export import export_iarnet_yaml
-from iarnet.analysis_service.base import is_analysis_current
-from iarnet.analysis_service.cache import find_analysis
-from iarnet.analysis_service.removals import check_removals
 from iarnet.errors import (
     Conflict,
     IarnetError,

@@ -32,11 +32,11 @@ from iarnet.errors import (
     InvalidComponent,
     NotFound,
 )
-from iarnet.gateway.base import Gateway
 from iarnet.models.base import Value
 from iarnet.models.project import is_visible
 from iarnet.models.traffic import Endpoint, EndpointLoad
 from iarnet.store.base import Store, TrafficRepository
+from iarnet.traffic.gateway.base import Gateway
 
 router = APIRouter(prefix="/api/v1/communication", tags=["communication"])
 

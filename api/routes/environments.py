@@ -16,8 +16,8 @@ from api.runs.starter import RUN_EXAMPLE, RunAccepted
 from api.schemas.requests import MAX_ID
 from api.validation.resource_apps import ORDINARY_APP
 from api.views.environments import EnvironmentList, EnvironmentView, load_environment_list, load_environment_view
-from iarnet.environments.previews import close_preview, open_preview
-from iarnet.environments.promotions import find_base, load_promoted_revision, require_related
+from iarnet.apps.environments.previews import close_preview, open_preview
+from iarnet.apps.environments.promotions import find_base, load_promoted_revision, require_related
 from iarnet.errors import AlreadyExists, ChangeInProgress, Conflict, NotFound, PrerequisiteMissing, RefNotFound
 from iarnet.models.app import Promotion
 from iarnet.models.base import STRICT_NUMBER, AppName, StrictBoolean, Timestamp, Value

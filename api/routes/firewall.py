@@ -14,11 +14,11 @@ from api.permissions import PrincipalDep, authorize_resource, require
 from api.validation.resource_apps import require_not_upgrading
 from api.validation.routes import load_components, require_component
 from iarnet.errors import AlreadyExists, Conflict, InvalidComponent, InvalidInput, NotFound
-from iarnet.firewall.status import AppFirewall, FirewallRuleStatus, load_app_firewall
 from iarnet.models.access import Resource
 from iarnet.models.base import AppName, Value
 from iarnet.models.firewall import RULE_ID_PATTERN, FirewallRule, FirewallRuleSpec
 from iarnet.store.base import Store
+from iarnet.traffic.firewall.status import AppFirewall, FirewallRuleStatus, load_app_firewall
 
 router = APIRouter(prefix="/api/v1/apps/{app}/firewall", tags=["firewall"])
 

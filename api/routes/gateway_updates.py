@@ -17,9 +17,9 @@ from iarnet.errors import (
     NotFound,
     PrerequisiteMissing,
 )
-from iarnet.gateway.base import Gateway
 from iarnet.models.base import AppName
 from iarnet.models.project import AppFilter
+from iarnet.traffic.gateway.base import Gateway
 
 GATEWAY_WRITE_ERRORS = (NotFound, Conflict, GatewayRefused, GatewayUnavailable, PrerequisiteMissing)
 StoreWrite = Callable[[], Awaitable[None]]

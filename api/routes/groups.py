@@ -13,7 +13,7 @@ from api.permissions import require
 from api.schemas.requests import PlainText
 from api.views import peers
 from iarnet.errors import Conflict, Forbidden, NodeUnreachable, NotFound, Unauthorized
-from iarnet.groups.service import GroupService
+from iarnet.federation.groups.service import GroupService
 from iarnet.models.base import Value
 from iarnet.models.group import DEFAULT_GROUP_MEMBERS, Group, GroupMember, GroupName, MemberLimit
 

@@ -20,13 +20,13 @@ from iarnet.errors import (
     QuotaExceeded,
     RunOverlap,
 )
-from iarnet.jobs.service import Job, JobService
 from iarnet.models.access import Principal
 from iarnet.models.base import STRICT_NUMBER, AppName, ComponentName, Timestamp, Value
 from iarnet.models.cron import find_next_tick
 from iarnet.models.job import DEFAULT_JOB_TIMEOUT_S, MAX_JOB_TIMEOUT_S, JobArgument, JobName, JobSchedule, JobState
 from iarnet.models.project import is_visible
 from iarnet.models.task import Task
+from iarnet.tasks.jobs.service import Job, JobService
 
 router = APIRouter(prefix="/api/v1", tags=["jobs"])
 

@@ -12,13 +12,13 @@ from api.permissions import AccessDep, VisibleProjectsDep, require
 from api.runs.starter import RPC_TIMEOUT, RunAccepted
 from api.schemas.requests import PlainText
 from api.validation.reference_checks import require_no_rollout
+from iarnet.data.volumes.moves import load_move_state
 from iarnet.errors import ChangeInProgress, Conflict, NotFound, PrerequisiteMissing, ProviderError, VolumeUnavailable
 from iarnet.models.base import AppName, Value
 from iarnet.models.move import Move, MoveId, MovePlan, MoveRequest, build_unknown_move_error, derive_move_id
 from iarnet.models.reconciliation import ProviderDriftReport, ReconcileRequest
 from iarnet.planning.drift import CHANGING_STATUSES
 from iarnet.planning.moves import plan_move, require_unused_spare_copy
-from iarnet.volumes.moves import load_move_state
 
 router = APIRouter(prefix="/api/v1/moves", tags=["moves"])
 

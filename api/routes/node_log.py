@@ -14,7 +14,7 @@ from api.errors import error_responses
 from api.permissions import require
 from api.streaming.sse import sse_openapi_responses, sse_response
 from iarnet.models.base import Value
-from iarnet.observability.log_buffer import CAPACITIES, LogFilter, LogLevel, NodeLogEntry
+from iarnet.monitoring.node_log.log_buffer import CAPACITIES, LogFilter, LogLevel, NodeLogEntry
 
 router = APIRouter(prefix="/api/v1/node", tags=["node"])
 

@@ -24,8 +24,8 @@ from iarnet.models.provider import (
     ProviderState,
 )
 from iarnet.models.resources import Resources
-from iarnet.placement.capacity import select_distinct_machines
 from iarnet.providers.capabilities import check_provider_access
+from iarnet.scheduling.placement.capacity import select_distinct_machines
 
 router = APIRouter(prefix="/api/v1", tags=["providers"])
 

@@ -12,18 +12,18 @@ from api.deps import ContextDep, WriteLockDep
 from api.errors import error_responses
 from api.permissions import PUBLIC, require
 from api.validation.resource_apps import ORDINARY_APP
-from iarnet.errors import Conflict, InvalidInput, NotFound
-from iarnet.models.app import App
-from iarnet.models.base import AppName, StrictBoolean, Value
-from iarnet.models.webhook import MAX_DELIVERIES, Delivery, DeliveryStatus, GitHost, PushSettings, PushTrigger
-from iarnet.push.payloads import parse_delivery
-from iarnet.push.signatures import (
+from iarnet.apps.push.payloads import parse_delivery
+from iarnet.apps.push.signatures import (
     SECRET_KEY_BYTES,
     create_signature_error,
     detect_host,
     format_webhook_secret,
     is_authentic,
 )
+from iarnet.errors import Conflict, InvalidInput, NotFound
+from iarnet.models.app import App
+from iarnet.models.base import AppName, StrictBoolean, Value
+from iarnet.models.webhook import MAX_DELIVERIES, Delivery, DeliveryStatus, GitHost, PushSettings, PushTrigger
 from iarnet.secrets.base import webhook_secret_name
 from iarnet.sources.url import is_full_sha
 

@@ -11,7 +11,7 @@ from api.errors import error_responses
 from api.permissions import require
 from iarnet.models.base import Value
 from iarnet.models.scheduler import PolicyName
-from iarnet.placement.policies import PLACEMENT_POLICIES
+from iarnet.scheduling.placement.policies import PLACEMENT_POLICIES
 
 router = APIRouter(prefix="/api/v1/scheduler", tags=["providers"])
 

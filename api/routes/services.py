@@ -40,7 +40,7 @@ from iarnet.models.service_registry import (
     ServiceName,
     ServiceSpec,
 )
-from iarnet.services.targets import ServiceRequest
+from iarnet.traffic.service_registry.targets import ServiceRequest
 
 router = APIRouter(prefix="/api/v1/services", tags=["services"])
 

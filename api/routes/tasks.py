@@ -27,7 +27,7 @@ from iarnet.models.access import Principal, Resource
 from iarnet.models.base import Value
 from iarnet.models.project import is_visible
 from iarnet.models.task import MAX_LOG_PAGE_LINES, Task, TaskId, TaskLogLine, TaskSpec, TaskState, TaskSubmission
-from iarnet.placement.task_queue import order_queue
+from iarnet.scheduling.queue.task_queue import order_queue
 from iarnet.tasks.service import TaskService
 
 router = APIRouter(prefix="/api/v1/tasks", tags=["tasks"])

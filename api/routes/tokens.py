@@ -11,10 +11,10 @@ from api.errors import error_responses
 from api.permissions import PrincipalDep, require
 from api.routes.auth import forbid_caching
 from api.schemas.requests import PlainText
+from iarnet.access.identity.api_tokens import create_api_token
+from iarnet.access.identity.opaque_tokens import ID_PATTERN
+from iarnet.access.identity.verifier import UserPrincipal
 from iarnet.errors import Conflict, NotFound
-from iarnet.identity.api_tokens import create_api_token
-from iarnet.identity.opaque_tokens import ID_PATTERN
-from iarnet.identity.verifier import UserPrincipal
 from iarnet.models.access import Resource
 from iarnet.models.base import STRICT_NUMBER, StrictBoolean, Value
 from iarnet.models.user import Credential, TokenScope, UserName

@@ -28,11 +28,11 @@ from iarnet.errors import (
     InvalidInput,
     NotFound,
 )
-from iarnet.gateway.base import Gateway
 from iarnet.models.base import Value
 from iarnet.models.project import is_visible
 from iarnet.models.traffic import CircuitBreakerStatus, Route, Service
 from iarnet.store.base import Store, TrafficRepository
+from iarnet.traffic.gateway.base import Gateway
 
 router = APIRouter(prefix="/api/v1/communication", tags=["communication"])
 

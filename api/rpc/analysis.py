@@ -8,8 +8,8 @@ from functools import partial
 import grpc
 
 from api.rpc.server import abort_rpc_on_error
-from iarnet.analysis_service.project_paths import ProjectPathResolver
-from iarnet.analysis_service.proto_mapping import to_analysis_response
+from iarnet.analysis.service.project_paths import ProjectPathResolver
+from iarnet.analysis.service.proto_mapping import to_analysis_response
 from iarnet.models.analysis import Analysis, AnalysisWarning
 from iarnet.rpc.analysis_pb2 import CodeAnalysisRequest, CodeAnalysisResponse
 from iarnet.rpc.analysis_pb2_grpc import CodeAnalysisServiceServicer

@@ -10,7 +10,7 @@ import grpc
 from api.audit import UNRECORDED_ACTIONS, RequestAudit
 from api.rate_limits import RateLimiter
 from api.rpc.project_calls import attach_audit
-from iarnet.audit.log import AuditLog
+from iarnet.access.audit.log import AuditLog
 from iarnet.errors import IarnetError, TooManyRequests, Unauthorized
 from iarnet.models.access import ANONYMOUS, Action, Principal, Resource
 from iarnet.network.transport.status import abort_with_error

@@ -25,8 +25,8 @@ from api.rpc.services import (
     DiscoveryServicer,
     GatewayServicer,
 )
+from iarnet.access.identity.verifier import UserPrincipal
 from iarnet.errors import IarnetError, Unauthorized
-from iarnet.identity.verifier import UserPrincipal
 from iarnet.models.access import ANONYMOUS, Action, Principal, Resource
 from iarnet.network.transport.channels import CONNECTION_OPTIONS, PEER_SERVICE, PEER_SERVICE_NAMES
 from iarnet.network.transport.listener import add_peer_methods

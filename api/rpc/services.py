@@ -21,7 +21,7 @@ from iarnet.models.service_registry import (
     ServiceSpec,
 )
 from iarnet.rpc import services_pb2 as pb
-from iarnet.services.targets import ServiceRequest
+from iarnet.traffic.service_registry.targets import ServiceRequest
 
 T = TypeVar("T")
 

@@ -14,7 +14,7 @@ from iarnet.models.project import ProjectName
 from iarnet.models.provider import ProviderInfo
 from iarnet.models.resources import MIB
 from iarnet.models.task import Task, TaskError, TaskResources, TaskSpec
-from iarnet.planning.allocation_lifecycle import AllocationStatus, derive_status, get_terms
+from iarnet.scheduling.queue.allocation_lifecycle import AllocationStatus, derive_status, get_terms
 
 _PRIORITIES = {"low": -100, "normal": 0, "high": 100, "critical": 200}
 

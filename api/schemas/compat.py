@@ -16,7 +16,7 @@ from iarnet.models.app import AppStatus
 from iarnet.models.base import STRICT_NUMBER, Value
 from iarnet.models.provider import ProviderState
 from iarnet.models.resources import GIB, MIB, Resources
-from iarnet.placement.capacity import select_distinct_machines
+from iarnet.scheduling.placement.capacity import select_distinct_machines
 
 CompatStatus = Literal["idle", "running", "stopped", "error", "deploying"]
 _APP_STATUSES: dict[AppStatus, CompatStatus] = {

@@ -9,7 +9,7 @@ from pydantic import Field
 
 from api.context import ApiContext
 from api.runs.status import WorkflowRunMonitor
-from iarnet.analysis_service.cache import find_analysis
+from iarnet.analysis.service.cache import find_analysis
 from iarnet.models.analysis import Analysis, AnalysisWarning
 from iarnet.models.app import App, AppStatus, Revision
 from iarnet.models.app_details import AppDetails
@@ -19,18 +19,17 @@ from iarnet.models.deployment import ComponentProgress, Deployment
 from iarnet.models.edge import Edge
 from iarnet.models.instance import Instance
 from iarnet.models.listen_address import join_host_port
-from iarnet.models.provider import ProviderState
+from iarnet.models.provider import LOCAL_PROVIDER_ID, ProviderState
 from iarnet.models.resources import Resources
 from iarnet.models.source import GitSource
 from iarnet.models.traffic import RecentTraffic, Service
 from iarnet.models.variables import get_analysis_variables
-from iarnet.monitoring.published_ports import select_published_services
 from iarnet.monitoring.waiting_components import select_waiting_components
 from iarnet.planning.failover import WaitingComponent
 from iarnet.planning.source_rewrites import replace_rewrite_warnings
-from iarnet.providers.base import LOCAL_PROVIDER_ID
 from iarnet.runtime.local_health import is_overloaded
 from iarnet.store.base import Store
+from iarnet.traffic.published_ports import select_published_services
 
 ComponentState = Literal["idle", "changing", "running", "degraded", "completed", "stopped", "failed"]
 AppType = Literal["web", "api", "worker", "database"]

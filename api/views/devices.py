@@ -12,8 +12,8 @@ from iarnet.models.project import ProjectFilter, is_visible
 from iarnet.models.provider import ProviderInfo, ProviderState
 from iarnet.models.sharing import is_borrowed
 from iarnet.models.workload import is_task_app
-from iarnet.placement.capacity import free_resources
-from iarnet.placement.devices import DeviceAllocator, sum_granted_millis
+from iarnet.scheduling.placement.capacity import free_resources
+from iarnet.scheduling.placement.devices import DeviceAllocator, sum_granted_millis
 from iarnet.store.base import Store
 
 

@@ -3,6 +3,7 @@
 from contextlib import suppress
 
 from api.context import ApiContext
+from iarnet.data.volumes.moves import load_move_state
 from iarnet.errors import Conflict, InsufficientCapacity, NotFound
 from iarnet.models.drain import DrainMove, DrainPlan, DrainRemainder
 from iarnet.models.provider import ProviderState
@@ -11,10 +12,9 @@ from iarnet.models.task import ACTIVE_STATES, TaskKind
 from iarnet.models.workload import is_task_app
 from iarnet.planning.data_location import is_volume_of
 from iarnet.planning.moves import MoveState
-from iarnet.scheduling.context import PlacementContexts
 from iarnet.scheduling.drain_targets import DrainPlanner, list_resident_components
 from iarnet.store.base import Store
-from iarnet.volumes.moves import load_move_state
+from iarnet.store.placement_context import PlacementContexts
 
 _TASK_HINTS: dict[TaskKind, str] = {
     "task": "Wait for it to end, or run `iarnet tasks stop {}`.",

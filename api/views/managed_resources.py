@@ -6,11 +6,11 @@ from typing import NamedTuple
 from api.context import ApiContext
 from api.schemas.resources import ManagedResourceView, ResourceStatus, ResourceTypeView
 from api.views.apps import AppView, load_app_views
+from iarnet.data.resources.catalog import ResourceCatalog
 from iarnet.errors import NotFound
-from iarnet.managed.catalog import ResourceCatalog
 from iarnet.models.app import AppStatus
 from iarnet.models.managed_resource import ManagedResource
-from iarnet.planning.allocation_lifecycle import derive_status
+from iarnet.scheduling.queue.allocation_lifecycle import derive_status
 
 _STATUS_OF_APP: dict[AppStatus, ResourceStatus] = {
     "idle": "pending",

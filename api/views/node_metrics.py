@@ -23,7 +23,7 @@ from iarnet.models.network import Peer, PeerStatus
 from iarnet.models.provider import ProviderState
 from iarnet.models.resources import Resources
 from iarnet.models.task import Task, TaskKind
-from iarnet.placement.capacity import free_resources
+from iarnet.scheduling.placement.capacity import free_resources
 
 _Sample = tuple[Sequence[str], float]
 # The field of `Resources`, its name in metrics, and the number of its units in the base unit.

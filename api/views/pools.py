@@ -7,8 +7,8 @@ from api.schemas.pools import PoolBody, PoolMember, PoolStatus
 from iarnet.errors import Conflict, InvalidInput, NotFound
 from iarnet.models.pool import Pool, PoolNode
 from iarnet.models.provider import ProviderState
-from iarnet.placement.capacity import free_resources
-from iarnet.placement.pools import sum_pool_capacity
+from iarnet.scheduling.placement.capacity import free_resources
+from iarnet.scheduling.placement.pools import sum_pool_capacity
 from iarnet.store.base import Store
 
 

@@ -18,7 +18,7 @@ from iarnet.models.rollout import (
     Verdict,
 )
 from iarnet.models.rollout_strategy import RolloutStrategy
-from iarnet.monitoring.published_ports import load_published_ports
+from iarnet.traffic.published_ports import load_published_ports
 
 
 class RevisionResponses(Value):

@@ -6,7 +6,7 @@ from iarnet.models.app import App, Revision
 from iarnet.models.project import ProjectFilter, is_visible
 from iarnet.models.provider import ProviderRegistration
 from iarnet.models.task import ACTIVE_STATES, WAITING_STATES
-from iarnet.planning.task_lifecycle import list_task_secrets
+from iarnet.scheduling.queue.task_lifecycle import list_task_secrets
 from iarnet.secrets.base import credential_secret_name, qualify_secret_name
 from iarnet.store.base import Store
 

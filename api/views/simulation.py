@@ -4,9 +4,9 @@ import asyncio
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
 
-from activities.prepare.placement import RevisionPlacer, find_image_architectures
-from activities.prepare.snapshot import AppStateSnapshot, load_app_snapshot
 from api.context import ApiContext
+from iarnet.apps.prepare.placement import RevisionPlacer, find_image_architectures
+from iarnet.apps.prepare.snapshot import AppStateSnapshot, load_app_snapshot
 from iarnet.errors import InsufficientCapacity, InvalidInput, NotFound, StopUnconfirmed, VolumeUnavailable
 from iarnet.models.app import Revision
 from iarnet.models.component import Component
@@ -20,20 +20,20 @@ from iarnet.models.simulation import Scenario, SimulatedWorkload, SimulationResu
 from iarnet.models.task import ACTIVE_STATES, WAITING_STATES, Task
 from iarnet.models.task_queue import QueueSnapshot
 from iarnet.models.workflow_io import ChangeRequest
-from iarnet.placement.affinity import (
+from iarnet.planning.failover import find_waiting_components, is_finished_job
+from iarnet.planning.node_selection import choose_controlling_node
+from iarnet.planning.resource_demands import placement_demand
+from iarnet.providers.base import Provider
+from iarnet.scheduling.placement.affinity import (
     list_component_names,
     qualify_terms,
     remove_app_workloads,
     select_project_workloads,
 )
-from iarnet.planning.failover import find_waiting_components, is_finished_job
-from iarnet.planning.node_selection import choose_controlling_node
-from iarnet.planning.resource_demands import placement_demand
-from iarnet.planning.task_graph import expand_submission
-from iarnet.providers.base import Provider
-from iarnet.scheduling.context import PlacementContexts
+from iarnet.scheduling.queue.task_graph import expand_submission
 from iarnet.scheduling.scenario import build_added_states, select_lost_providers
 from iarnet.scheduling.simulation import QueueSimulation, SimulatedProviders
+from iarnet.store.placement_context import PlacementContexts
 from iarnet.tasks.service import TaskService
 
 _RUNNING_STATUSES = ("running", "degraded", "deploying", "failed")

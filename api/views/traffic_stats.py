@@ -7,11 +7,11 @@ from contextlib import suppress
 from api.context import ApiContext
 from api.views.apps import AppTraffic, AppView, ComponentView, load_app_view
 from iarnet.errors import GatewayError
-from iarnet.gateway.base import Gateway
 from iarnet.models.analysis import AnalysisWarning
 from iarnet.models.traffic import RecentTraffic
-from iarnet.monitoring.published_ports import load_published_ports
 from iarnet.runtime.local_health import get_slowdown
+from iarnet.traffic.gateway.base import Gateway
+from iarnet.traffic.published_ports import load_published_ports
 
 _OVERLOADED_WAIT_S = 10.0
 

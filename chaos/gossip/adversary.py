@@ -4,7 +4,7 @@ from dataclasses import replace
 
 from chaos.gossip.credentials import Authority
 from chaos.gossip.world import Host, World
-from iarnet.gossip.messages import (
+from iarnet.network.gossip.messages import (
     Ack,
     Entry,
     Hello,
@@ -15,7 +15,7 @@ from iarnet.gossip.messages import (
     Suspicion,
     Update,
 )
-from iarnet.gossip.table import Record
+from iarnet.network.gossip.table import Record
 from iarnet.network.gossip_codec import SUSPICION_PURPOSE, Notary, encode_message
 from iarnet.rpc import gossip_pb2 as pb
 

@@ -2,8 +2,8 @@
 
 from chaos.gossip.adversary import BEHAVIORS, Adversary
 from chaos.gossip.world import Host, Violation, World
-from iarnet.gossip.messages import Entry, Suspicion
-from iarnet.gossip.table import Record
+from iarnet.network.gossip.messages import Entry, Suspicion
+from iarnet.network.gossip.table import Record
 from iarnet.network.gossip_codec import CLAIM_PURPOSE, SUSPICION_PURPOSE
 from iarnet.rpc import gossip_pb2 as pb
 

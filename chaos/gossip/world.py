@@ -9,12 +9,12 @@ from random import Random
 from typing import Any
 
 from chaos.gossip.credentials import Authority, SimulatedCredentials
-from iarnet.gossip.core import GossipCore
-from iarnet.gossip.messages import Close, Dial, Hello, Message, Send
-from iarnet.gossip.table import Table
 from iarnet.models.gossip import LAN, Preset
 from iarnet.models.network import NodeInfo
 from iarnet.network.base import MAX_MESSAGE_BYTES
+from iarnet.network.gossip.core import GossipCore
+from iarnet.network.gossip.messages import Close, Dial, Hello, Message, Send
+from iarnet.network.gossip.table import Table
 from iarnet.network.gossip_codec import encode_message
 from iarnet.network.gossip_gate import GossipGate
 

@@ -17,7 +17,7 @@ import yaml
 from cluster.hosts import ClusterError, run_program
 from cluster.kubernetes.resources import build_static_volumes, push_image
 from cluster.kubernetes.supervisor import ensure_cluster, install_programs, is_running, stop_cluster
-from iarnet.providers.base import LOCAL_CLUSTER_ID
+from iarnet.models.provider import LOCAL_CLUSTER_ID
 from setup.paths import Stopwatch, exclusive_lock, print_progress
 from workers.process.quickstart import STATE_DIR, Quickstart
 

@@ -1,1 +1,4 @@
-"""Static analysis of a repository: detects components, their dependencies and how to build them."""
+"""Detects the components of a repository, their dependencies and how to build them.
+
+`engine` is the entry point. `service` runs it for a node, or calls an external analyzer.
+"""

@@ -11,8 +11,6 @@ from secrets import token_hex
 from tempfile import TemporaryFile
 from typing import IO
 
-from iarnet.archives import file_archive
-from iarnet.archives.file_archive import ArchivedFile
 from iarnet.cli.session import CliSession
 from iarnet.cli.task_client import TaskClient
 from iarnet.cli.task_fields import SpecFields
@@ -20,6 +18,8 @@ from iarnet.errors import InvalidInput, NotFound, PayloadTooLarge
 from iarnet.models.quantity import format_size
 from iarnet.models.task import Task
 from iarnet.models.task_files import FileLimits, TaskFile, is_safe_path
+from iarnet.providers import file_archive
+from iarnet.providers.file_archive import ArchivedFile
 
 _UNLIMITED = FileLimits(sys.maxsize, sys.maxsize)
 

@@ -23,6 +23,18 @@ ProviderEventKind = Literal[
 ]
 """The last three come from the monitor of a self-healing provider, not from the provider itself."""
 
+LOCAL_PROVIDER_ID = "local-docker"
+"""ID of the Docker provider on the node's own machine."""
+
+LOCAL_PROCESS_ID = "local-process"
+"""ID of the provider of processes on the node's own machine."""
+
+LOCAL_VM_ID = "local-vm"
+"""ID of the provider of virtual machines on the node's own machine."""
+
+LOCAL_CLUSTER_ID = "local-kubernetes"
+"""ID of the Kubernetes provider for the node's own cluster."""
+
 _Port = Annotated[int, Field(ge=1, le=65535)]
 
 

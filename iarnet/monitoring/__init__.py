@@ -1,0 +1,4 @@
+"""Observes providers, applications and the node.
+
+Covers liveness, usage, logs, availability, alerts and metering.
+"""

@@ -8,14 +8,14 @@ from datetime import datetime, timedelta
 import structlog
 
 from iarnet.errors import IarnetError
-from iarnet.gateway.base import Gateway
 from iarnet.models.app import App, Revision
 from iarnet.models.availability import ObservedState, RequestCounts
 from iarnet.models.instance import Instance
 from iarnet.models.traffic import Endpoint
-from iarnet.planning.availability import assess_availability
+from iarnet.monitoring.availability import assess_availability
 from iarnet.runtime.local_health import sleep_real_time
 from iarnet.store.base import Clock, Store
+from iarnet.traffic.gateway.base import Gateway
 
 _STATE_INTERVAL_S, _REQUEST_INTERVAL_S = 5.0, 15.0
 # A sample stands for the time since the previous one. After a longer pause, nobody knows what happened.

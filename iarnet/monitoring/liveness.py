@@ -6,13 +6,13 @@ from dataclasses import dataclass
 from math import inf
 
 from iarnet.errors import GatewayUnavailable, NotFound
-from iarnet.gateway.base import Gateway
 from iarnet.models.component import HealthCheck
 from iarnet.models.instance import Instance
 from iarnet.models.provider import ProviderEvent
 from iarnet.providers.base import Provider
 from iarnet.runtime.local_health import loop_time
 from iarnet.store.base import Clock, Store
+from iarnet.traffic.gateway.base import Gateway
 
 _ROUND_INTERVAL_S = 1.0
 # Adopted instances, which started before the monitor did, produce no event.

@@ -12,13 +12,13 @@ from math import inf
 import structlog
 
 from iarnet.errors import GatewayError, NotFound
-from iarnet.gateway.base import Gateway
 from iarnet.models.app import AppEvent
 from iarnet.models.instance import Instance, InstanceSpec
 from iarnet.models.provider import ProviderEvent, ProviderEventKind
 from iarnet.monitoring.liveness import PublishEvent
 from iarnet.providers.base import Provider
 from iarnet.store.base import Clock, Store
+from iarnet.traffic.gateway.base import Gateway
 
 # The kubelet restarts a container at once, then after 10 s, so this takes about as long as a crash loop on Docker.
 CRASH_LOOP_EXITS = 3

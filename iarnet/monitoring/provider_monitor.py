@@ -12,7 +12,6 @@ from contextlib import asynccontextmanager
 import structlog
 
 from iarnet.errors import IarnetError
-from iarnet.gateway.base import Gateway
 from iarnet.models.activity_io import ProviderEventBatch
 from iarnet.models.instance import Instance
 from iarnet.models.provider import ProviderEvent, ProviderEventKind, ProviderHealth, ProviderState, ProviderStatus
@@ -22,10 +21,11 @@ from iarnet.models.workload import is_job_instance, is_task_app
 from iarnet.monitoring.liveness import LivenessProber
 from iarnet.monitoring.platform_restarts import PlatformRestartReporter
 from iarnet.monitoring.usage_recorder import ProviderUsageRecorder
-from iarnet.placement.capacity import limit_capacity
 from iarnet.providers.base import Provider
 from iarnet.runtime.local_health import loop_time, sleep_real_time
+from iarnet.scheduling.placement.capacity import limit_capacity
 from iarnet.store.base import Clock, Store
+from iarnet.traffic.gateway.base import Gateway
 
 _CHECK_INTERVAL_S = 10.0
 # Added to the interval per instance, because the engine is queried for each instance's usage in turn.

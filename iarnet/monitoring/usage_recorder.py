@@ -5,7 +5,6 @@ from contextlib import suppress
 from datetime import datetime
 
 from iarnet.errors import GatewayError, StoreUnavailable
-from iarnet.gateway.base import Gateway
 from iarnet.models.provider import ProviderInfo, UsageSample
 from iarnet.models.resources import Capacity
 from iarnet.models.task import ACTIVE_STATES
@@ -14,6 +13,7 @@ from iarnet.models.usage import MAX_AMOUNT, InstanceReading, TrafficReading, Usa
 from iarnet.models.workload import TASK_APP
 from iarnet.runtime.local_health import sleep_real_time
 from iarnet.store.base import Clock, Store
+from iarnet.traffic.gateway.base import Gateway
 
 _FIRST_INTERVAL_S = 1.0
 # A measurement that is later than expected by more than this follows an outage, and says nothing about it.

@@ -1,1 +1,4 @@
-"""The network of nodes: membership, links between members, the gossip engine and discovery."""
+"""Connects nodes to each other.
+
+Covers membership, discovery, transport and gossip.
+"""

@@ -17,8 +17,8 @@ from iarnet.models.network import MAX_ADVERTISED_PROVIDERS, AdvertisedProvider, 
 from iarnet.models.peer_workloads import describe_shared_capabilities, is_offered
 from iarnet.models.provider import ProviderState
 from iarnet.models.resources import Resources
-from iarnet.placement.capacity import free_resources, select_distinct_machines
-from iarnet.placement.devices import mark_used
+from iarnet.scheduling.placement.capacity import free_resources, select_distinct_machines
+from iarnet.scheduling.placement.devices import mark_used
 from iarnet.store.base import Store
 
 _STEPS = 10

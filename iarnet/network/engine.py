@@ -12,14 +12,14 @@ from typing import Any
 import structlog
 
 from iarnet.errors import IarnetError, NodeUnreachable, NotFound
-from iarnet.gossip.messages import Close, Dial, ProbeResult, Send
-from iarnet.gossip.overlay import MAX_SEEDS
-from iarnet.gossip.rate_limit import TokenBucket
-from iarnet.gossip.replication import SEND_BYTES_PER_S
 from iarnet.models.gossip import Preset
 from iarnet.models.network import NodeInfo, Peer
 from iarnet.network.addresses import filter_peer_addresses, parse_peer_address
 from iarnet.network.base import MAX_MESSAGE_BYTES, Dialer, Link, MemberLocation, NodeCredentials, PeerSink
+from iarnet.network.gossip.messages import Close, Dial, ProbeResult, Send
+from iarnet.network.gossip.overlay import MAX_SEEDS
+from iarnet.network.gossip.rate_limit import TokenBucket
+from iarnet.network.gossip.replication import SEND_BYTES_PER_S
 from iarnet.network.gossip_codec import encode_message
 from iarnet.network.gossip_gate import GossipGate
 from iarnet.network.gossip_peers import PeerView

@@ -8,12 +8,12 @@ from google.protobuf.message import DecodeError
 from pydantic import ValidationError
 
 from iarnet.errors import InvalidInput, Unauthorized
-from iarnet.gossip import messages
-from iarnet.gossip.messages import MAX_RELAYS, MAX_REPLACED, Claim, Entry, Message, Stamp, Suspicion
-from iarnet.gossip.replication import MAX_STAMPS
-from iarnet.gossip.table import BUCKETS
 from iarnet.models.network import Member, NodeInfo, NodeMode
 from iarnet.network.base import MAX_MESSAGE_BYTES, NodeCredentials
+from iarnet.network.gossip import messages
+from iarnet.network.gossip.messages import MAX_RELAYS, MAX_REPLACED, Claim, Entry, Message, Stamp, Suspicion
+from iarnet.network.gossip.replication import MAX_STAMPS
+from iarnet.network.gossip.table import BUCKETS
 from iarnet.rpc import gossip_pb2 as pb
 
 MAX_INFO_BYTES = 88 * 1024

@@ -3,13 +3,13 @@
 from random import Random
 
 from iarnet.errors import Forbidden, IarnetError, InvalidInput, Unauthorized
-from iarnet.gossip.context import Context
-from iarnet.gossip.core import GossipCore
-from iarnet.gossip.messages import Close, PingReply, Revocations, Update
-from iarnet.gossip.table import Table
 from iarnet.models.gossip import Preset
 from iarnet.models.network import NodeInfo
 from iarnet.network.base import NodeCredentials
+from iarnet.network.gossip.context import Context
+from iarnet.network.gossip.core import GossipCore
+from iarnet.network.gossip.messages import Close, PingReply, Revocations, Update
+from iarnet.network.gossip.table import Table
 from iarnet.network.gossip_codec import (
     MAX_INFO_BYTES,
     Notary,

@@ -5,9 +5,9 @@ from datetime import UTC, datetime
 
 import structlog
 
-from iarnet.gossip.messages import Claim
-from iarnet.gossip.table import Record
 from iarnet.models.network import LIVE_STATUSES, Peer
+from iarnet.network.gossip.messages import Claim
+from iarnet.network.gossip.table import Record
 from iarnet.network.gossip_gate import GossipGate
 
 log = structlog.get_logger()

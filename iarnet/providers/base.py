@@ -34,18 +34,6 @@ from iarnet.models.retention import StoredImage
 from iarnet.models.sharing import ImagePolicy
 from iarnet.models.traffic import AppNetwork
 
-LOCAL_PROVIDER_ID = "local-docker"
-"""ID of the Docker provider on the node's own machine."""
-
-LOCAL_PROCESS_ID = "local-process"
-"""ID of the provider of processes on the node's own machine."""
-
-LOCAL_VM_ID = "local-vm"
-"""ID of the provider of virtual machines on the node's own machine."""
-
-LOCAL_CLUSTER_ID = "local-kubernetes"
-"""ID of the Kubernetes provider for the node's own cluster."""
-
 
 class ImageSource(Protocol):
     """A source of images that a provider lacks, usually the engine that built them."""

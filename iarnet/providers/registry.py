@@ -8,9 +8,15 @@ from pathlib import Path
 from urllib.parse import urlsplit
 
 from iarnet.errors import AlreadyExists, InvalidInput, NotFound
-from iarnet.models.provider import ProviderInfo, ProviderInspection, ProviderRegistration, ProviderType
+from iarnet.models.provider import (
+    LOCAL_PROVIDER_ID,
+    ProviderInfo,
+    ProviderInspection,
+    ProviderRegistration,
+    ProviderType,
+)
 from iarnet.models.resources import ProviderLimits
-from iarnet.providers.base import LOCAL_PROVIDER_ID, Provider, ProviderFactory, RegistrationResolver, SecretReader
+from iarnet.providers.base import Provider, ProviderFactory, RegistrationResolver, SecretReader
 from iarnet.providers.capabilities import check_provider_access
 from iarnet.providers.docker.factory import DockerOptions, DockerProviderFactory
 

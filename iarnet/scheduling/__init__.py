@@ -1,1 +1,4 @@
-"""The scheduler's services around the store. The decisions themselves are in `iarnet.placement`."""
+"""Decides where and when work runs, without I/O.
+
+`placement` selects providers and devices. `queue` orders, admits and preempts queued work.
+"""

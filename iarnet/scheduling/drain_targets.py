@@ -9,14 +9,14 @@ from iarnet.models.move import MovePlan, MoveRequest
 from iarnet.models.placement import PlacementDemand
 from iarnet.models.provider import ProviderState
 from iarnet.models.scheduler import PlacementContext
-from iarnet.placement.affinity import add_workloads, list_component_names
-from iarnet.placement.capacity import add_reservation
-from iarnet.placement.provider_ranks import rank_providers
-from iarnet.placement.scheduler import find_tunnel_obstacles
 from iarnet.planning.drift import CHANGING_STATUSES
 from iarnet.planning.firewall import list_required_kinds
 from iarnet.planning.moves import MoveState, plan_move
 from iarnet.planning.resource_demands import placement_demand
+from iarnet.scheduling.placement.affinity import add_workloads, list_component_names
+from iarnet.scheduling.placement.capacity import add_reservation
+from iarnet.scheduling.placement.provider_ranks import rank_providers
+from iarnet.scheduling.placement.scheduler import find_tunnel_obstacles
 
 _EXPLAINED_PROVIDERS = 3
 

@@ -19,17 +19,17 @@ from iarnet.models.simulation import SimulatedOutcome, SimulatedWorkload
 from iarnet.models.task import WAITING_STATES, Task, TaskError
 from iarnet.models.task_queue import ProviderRefusal, QueueSnapshot
 from iarnet.models.workload import is_task_app
-from iarnet.placement.affinity import add_workloads, list_task_names
-from iarnet.placement.capacity import add_reservation
-from iarnet.placement.explanations import build_queued_demand
-from iarnet.placement.filters import find_provider_rejection
-from iarnet.placement.preemption import omit_storage, release_leases
-from iarnet.placement.task_queue import QueueDecision, plan_dispatch, require_possible_fit
-from iarnet.planning import task_lifecycle as lifecycle
-from iarnet.planning.allocation_lifecycle import fail_without_allocation, requeue_allocation
-from iarnet.planning.claim_lifecycle import end_claim_attempt
-from iarnet.planning.gang_lifecycle import concerns_gang, settle_gang
-from iarnet.planning.quota_admission import require_possible_quota_fit
+from iarnet.scheduling.placement.affinity import add_workloads, list_task_names
+from iarnet.scheduling.placement.capacity import add_reservation
+from iarnet.scheduling.placement.filters import find_provider_rejection
+from iarnet.scheduling.queue import task_lifecycle as lifecycle
+from iarnet.scheduling.queue.allocation_lifecycle import fail_without_allocation, requeue_allocation
+from iarnet.scheduling.queue.claim_lifecycle import end_claim_attempt
+from iarnet.scheduling.queue.explanations import build_queued_demand
+from iarnet.scheduling.queue.gang_lifecycle import concerns_gang, settle_gang
+from iarnet.scheduling.queue.preemption import omit_storage, release_leases
+from iarnet.scheduling.queue.quota_admission import require_possible_quota_fit
+from iarnet.scheduling.queue.task_queue import QueueDecision, plan_dispatch, require_possible_fit
 
 _MAX_PASSES = 200
 

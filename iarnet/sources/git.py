@@ -24,8 +24,8 @@ from iarnet.errors import (
 )
 from iarnet.models.base import AppName
 from iarnet.models.source import GitSource, RemoteRefs, SourceSnapshot
-from iarnet.observability.tracing import trace_methods
 from iarnet.runtime.ssrf_guard import HostAllowlist
+from iarnet.runtime.tracing import trace_methods
 from iarnet.secrets.base import SecretStore
 from iarnet.sources.declarations import build_declaration_objects, compute_declaration_commit
 from iarnet.sources.fetch_rollback import GitFetchRollback

@@ -10,7 +10,7 @@ from iarnet.errors import InsufficientCapacity
 from iarnet.models.devices import WHOLE_DEVICE_MILLIS, Device, DeviceGrant
 from iarnet.models.lease import Lease
 from iarnet.models.provider import ProviderState
-from iarnet.placement.devices import DeviceAllocator, sum_granted_millis
+from iarnet.scheduling.placement.devices import DeviceAllocator, sum_granted_millis
 from iarnet.store import tables
 
 _lease = tables.leases.c

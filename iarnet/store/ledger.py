@@ -15,7 +15,7 @@ from iarnet.models.project import FOREIGN_APP
 from iarnet.models.quantity import format_milli_units, format_size
 from iarnet.models.resources import Resources
 from iarnet.models.sharing import is_borrowed
-from iarnet.placement.capacity import group_by_ledger
+from iarnet.scheduling.placement.capacity import group_by_ledger
 from iarnet.store import tables
 from iarnet.store.app_names import assign_lease_projects
 from iarnet.store.base import Clock

@@ -8,7 +8,7 @@ from sqlalchemy import Connection, bindparam, or_, select
 from iarnet.models.lease import Lease
 from iarnet.models.provider import ProviderState
 from iarnet.models.quota import Quota
-from iarnet.planning.quota_admission import require_quota_room
+from iarnet.scheduling.queue.quota_admission import require_quota_room
 from iarnet.store import tables
 from iarnet.store.lease_rows import read_leases
 from iarnet.store.metering import sum_monthly_spend

@@ -16,11 +16,11 @@ from iarnet.models.provider import ProviderState
 from iarnet.models.task import ACTIVE_STATES, Task, TaskKind, TaskState
 from iarnet.models.task_queue import TaskAssignment
 from iarnet.models.workload import is_task_app
-from iarnet.placement.capacity import allocatable_resources, enforced_resources
-from iarnet.placement.preemption import name_victim
-from iarnet.planning.gang_lifecycle import concerns_gang, settle_gang
-from iarnet.planning.quota_admission import require_possible_quota_fit
-from iarnet.planning.task_lifecycle import begin_attempt, build_task_lease, mark_preempted, skip_task
+from iarnet.scheduling.placement.capacity import allocatable_resources, enforced_resources
+from iarnet.scheduling.queue.gang_lifecycle import concerns_gang, settle_gang
+from iarnet.scheduling.queue.preemption import name_victim
+from iarnet.scheduling.queue.quota_admission import require_possible_quota_fit
+from iarnet.scheduling.queue.task_lifecycle import begin_attempt, build_task_lease, mark_preempted, skip_task
 from iarnet.store.app_names import filter_by_project, require_project
 from iarnet.store.base import Clock
 from iarnet.store.database import Database

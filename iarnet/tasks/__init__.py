@@ -1,1 +1,4 @@
-"""Tasks: submission, the queue, and running attempts on providers."""
+"""Runs queued work on providers.
+
+Covers tasks, GPU claims, allocations and scheduled jobs. `iarnet.scheduling.queue` decides their order.
+"""

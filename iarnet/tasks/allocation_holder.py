@@ -14,10 +14,10 @@ from iarnet.errors import IarnetError, InsufficientCapacity, NotFound, ProviderU
 from iarnet.models.provider import ProviderInfo, ProviderState
 from iarnet.models.quantity import format_uptime
 from iarnet.models.task import Task
-from iarnet.placement.allocations import describe_lost_device
-from iarnet.planning import allocation_lifecycle as lifecycle
 from iarnet.providers.base import Providers
 from iarnet.runtime.local_health import loop_time
+from iarnet.scheduling.queue import allocation_lifecycle as lifecycle
+from iarnet.scheduling.queue.allocations import describe_lost_device
 from iarnet.store.base import Clock, Store
 from iarnet.tasks.dispatcher import TaskDispatcher
 

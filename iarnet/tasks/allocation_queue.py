@@ -8,9 +8,9 @@ from iarnet.models.explanation import PlacementDecision
 from iarnet.models.provider import ProviderState
 from iarnet.models.task import Task
 from iarnet.models.task_queue import TaskAssignment
-from iarnet.placement.allocations import find_member_obstacle
-from iarnet.placement.task_queue import order_queue
-from iarnet.planning.allocation_lifecycle import end_overdue_request, fail_without_allocation, has_expired
+from iarnet.scheduling.queue.allocation_lifecycle import end_overdue_request, fail_without_allocation, has_expired
+from iarnet.scheduling.queue.allocations import find_member_obstacle
+from iarnet.scheduling.queue.task_queue import order_queue
 from iarnet.store.base import TaskRepository
 
 _BEHIND_OTHERS = "Waiting for its allocation, behind tasks that have a higher priority or were submitted earlier."

@@ -13,9 +13,9 @@ from iarnet.models.hashing import compute_hash
 from iarnet.models.project import DEFAULT_PROJECT, ProjectFilter
 from iarnet.models.provider import ProviderState
 from iarnet.models.task import Task, TaskSpec
-from iarnet.placement.allocations import require_member_fit
-from iarnet.planning import allocation_lifecycle as lifecycle
-from iarnet.planning.task_graph import expand_submission
+from iarnet.scheduling.queue import allocation_lifecycle as lifecycle
+from iarnet.scheduling.queue.allocations import require_member_fit
+from iarnet.scheduling.queue.task_graph import expand_submission
 from iarnet.store.base import Clock, Store
 
 _MIN_POLL_S, _MAX_POLL_S = 0.03, 0.25

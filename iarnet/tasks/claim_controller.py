@@ -11,8 +11,8 @@ from iarnet.errors import IarnetError, NotFound
 from iarnet.models.provider import ProviderState
 from iarnet.models.task import ACTIVE_STATES, WAITING_STATES, Task, TaskAttempt, TaskError
 from iarnet.models.usage import UsageReport
-from iarnet.planning import claim_lifecycle as lifecycle
 from iarnet.runtime.local_health import loop_time
+from iarnet.scheduling.queue import claim_lifecycle as lifecycle
 from iarnet.tasks.port_forwarder import ClaimPortForwarder
 from iarnet.tasks.service import TaskService
 

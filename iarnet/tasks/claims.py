@@ -10,7 +10,7 @@ from iarnet.errors import Conflict, InsufficientCapacity, NotFound, PortTaken, e
 from iarnet.models.claim import Claim, ClaimSpec
 from iarnet.models.project import DEFAULT_PROJECT, ProjectFilter
 from iarnet.models.task import ACTIVE_STATES, WAITING_STATES, Task, TaskSpec, TaskState
-from iarnet.planning.claim_lifecycle import build_claim_row, describe_claim, get_claim_state
+from iarnet.scheduling.queue.claim_lifecycle import build_claim_row, describe_claim, get_claim_state
 from iarnet.tasks.service import TaskService
 
 _STOP_MARGIN_S = 30.0

@@ -3,8 +3,8 @@
 import asyncio
 
 from iarnet.models.task import Task, TaskError
-from iarnet.planning.task_lifecycle import describe_lost_device
 from iarnet.providers.base import Provider
+from iarnet.scheduling.queue.task_lifecycle import describe_lost_device
 
 _CHECK_INTERVAL_S = 5.0
 

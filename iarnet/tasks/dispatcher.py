@@ -14,15 +14,15 @@ from iarnet.models.provider import ProviderState
 from iarnet.models.task import ACTIVE_STATES, WAITING_STATES, Task, TaskNotice
 from iarnet.models.task_queue import ProviderRefusal, QueueSnapshot, TaskAssignment
 from iarnet.models.workload import is_task_app
-from iarnet.placement.capacity import add_reservation, group_by_ledger
-from iarnet.placement.explanations import explain_placements
-from iarnet.placement.fair_share import select_turn_takers
-from iarnet.placement.task_queue import QueueDecision, plan_dispatch
 from iarnet.planning.node_selection import is_provider_stale
-from iarnet.planning.task_lifecycle import begin_attempt
 from iarnet.runtime import fault_injection
-from iarnet.scheduling.context import PlacementContexts
+from iarnet.scheduling.placement.capacity import add_reservation, group_by_ledger
+from iarnet.scheduling.queue.explanations import explain_placements
+from iarnet.scheduling.queue.fair_share import select_turn_takers
+from iarnet.scheduling.queue.task_lifecycle import begin_attempt
+from iarnet.scheduling.queue.task_queue import QueueDecision, plan_dispatch
 from iarnet.store.base import Clock, Store
+from iarnet.store.placement_context import PlacementContexts
 from iarnet.tasks.allocation_queue import end_overdue_requests, start_members
 from iarnet.tasks.base import TaskPolicy, TaskReservations, TaskWorkflows
 from iarnet.tasks.group_turns import GroupTurns

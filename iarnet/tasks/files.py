@@ -8,8 +8,6 @@ from dataclasses import dataclass
 from datetime import datetime, timedelta
 from typing import IO
 
-from iarnet.archives import file_archive
-from iarnet.archives.file_archive import ArchivedFile
 from iarnet.errors import Conflict, InvalidInput, NotFound, ProviderError
 from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.models.task import Task, TaskOutputs
@@ -24,7 +22,9 @@ from iarnet.models.task_files import (
     build_upload_id,
     is_safe_path,
 )
+from iarnet.providers import file_archive
 from iarnet.providers.base import TaskFiles
+from iarnet.providers.file_archive import ArchivedFile
 from iarnet.store.base import Clock, Store
 from iarnet.tasks.base import TaskPolicy
 

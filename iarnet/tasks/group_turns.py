@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable, Sequence
 from iarnet.models.group import QueueHead, QueueRank
 from iarnet.models.provider import ProviderState
 from iarnet.models.task import Task
-from iarnet.placement.group_queue import get_queue_rank, split_by_group
+from iarnet.scheduling.queue.group_queue import get_queue_rank, split_by_group
 
 
 class GroupTurns:

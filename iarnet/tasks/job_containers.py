@@ -15,7 +15,11 @@ from iarnet.models.task import Task
 from iarnet.planning.bindings import insert_addresses, map_addresses
 from iarnet.planning.desired_state import build_instance_specs
 from iarnet.planning.drift import CHANGING_STATUSES
-from iarnet.planning.job_runs import (
+from iarnet.providers.base import Provider
+from iarnet.scheduling.queue.task_lifecycle import request_stop
+from iarnet.secrets.base import SecretStore, app_secret_prefix
+from iarnet.store.base import Clock, Store
+from iarnet.tasks.job_runs import (
     JOB_PROVIDER_HINT,
     JobTarget,
     build_job_instance,
@@ -23,10 +27,6 @@ from iarnet.planning.job_runs import (
     is_app_active,
     retarget_run,
 )
-from iarnet.planning.task_lifecycle import request_stop
-from iarnet.providers.base import Provider
-from iarnet.secrets.base import SecretStore, app_secret_prefix
-from iarnet.store.base import Clock, Store
 
 PrepareStart = Callable[[Provider, InstanceSpec], Awaitable[None]]
 """Puts an application's firewall rules in place before one of its containers starts."""

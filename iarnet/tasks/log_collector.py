@@ -9,8 +9,8 @@ from iarnet.errors import NotFound
 from iarnet.models.app_log import LogSource, RetainedLine
 from iarnet.models.instance import LogLine, LogQuery
 from iarnet.models.task import Task, TaskLogLine
-from iarnet.planning.task_lifecycle import list_task_secrets
 from iarnet.providers.base import Provider
+from iarnet.scheduling.queue.task_lifecycle import list_task_secrets
 from iarnet.secrets.base import SecretStore, extend_redactor
 from iarnet.store.app_log_repository import AppLogRepository
 from iarnet.store.base import Clock, TaskLogRepository

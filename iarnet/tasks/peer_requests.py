@@ -13,7 +13,7 @@ from iarnet.models.devices import DeviceGrant
 from iarnet.models.provider import ProviderInfo, ProviderState
 from iarnet.models.task import Task, TaskSpec
 from iarnet.models.task_queue import ProviderRefusal, TaskAssignment
-from iarnet.placement.task_queue import assume_peer_limit
+from iarnet.scheduling.queue.task_queue import assume_peer_limit
 from iarnet.store.base import TaskRepository
 from iarnet.tasks.base import TaskReservations
 

@@ -14,10 +14,10 @@ from iarnet.errors import IarnetError
 from iarnet.models.claim_state import ClaimEndpoint, ClaimPort
 from iarnet.models.listen_address import join_host_port, parse_host_ip, select_listen_address
 from iarnet.models.task import Task
-from iarnet.planning.claim_lifecycle import get_claim_state
 from iarnet.providers.base import Providers
 from iarnet.providers.capabilities import require_port_forwarding
 from iarnet.providers.port_relay import SocketStream, relay_connection
+from iarnet.scheduling.queue.claim_lifecycle import get_claim_state
 from iarnet.store.base import TaskRepository
 
 # A member may have 256 open calls on another, and supervising its tasks and claims there needs up to 100 of them.

@@ -12,8 +12,8 @@ from iarnet.models.preemption import NOMINATION_S, Preemption
 from iarnet.models.provider import ProviderInfo
 from iarnet.models.task import Task
 from iarnet.models.task_queue import QueueSnapshot
-from iarnet.placement.task_queue import QueueDecision
 from iarnet.runtime import fault_injection
+from iarnet.scheduling.queue.task_queue import QueueDecision
 from iarnet.store.base import Clock, TaskRepository
 from iarnet.tasks.base import TaskReservations
 

@@ -32,8 +32,6 @@ from iarnet.models.peer_workloads import MAX_NETWORK_SIZE
 from iarnet.models.provider import ProviderState
 from iarnet.models.task import Task, TaskError, TaskOutcome
 from iarnet.models.workload import TASK_EPOCH
-from iarnet.planning import task_lifecycle as lifecycle
-from iarnet.planning.claim_lifecycle import end_claim_attempt
 from iarnet.providers.base import ImageAccess, ImageSource, LingeringTasks, Provider, Providers
 from iarnet.providers.capabilities import (
     deliver_image,
@@ -41,6 +39,8 @@ from iarnet.providers.capabilities import (
     require_task_files,
 )
 from iarnet.runtime import fault_injection
+from iarnet.scheduling.queue import task_lifecycle as lifecycle
+from iarnet.scheduling.queue.claim_lifecycle import end_claim_attempt
 from iarnet.secrets.base import SecretStore
 from iarnet.store.base import Clock, Store
 from iarnet.tasks.allocation_holder import AllocationHolder

@@ -15,11 +15,11 @@ from iarnet.models.allocation import AllocationTerms
 from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.models.task import Task, TaskLogLine, TaskSpec, TaskSubmission
 from iarnet.models.workload import TASK_APP, TASK_EPOCH
-from iarnet.placement.task_queue import require_possible_fit
-from iarnet.planning.allocation_lifecycle import has_expired
-from iarnet.planning.task_graph import expand_submission
-from iarnet.planning.task_lifecycle import request_stop
 from iarnet.providers.base import Providers
+from iarnet.scheduling.queue.allocation_lifecycle import has_expired
+from iarnet.scheduling.queue.task_graph import expand_submission
+from iarnet.scheduling.queue.task_lifecycle import request_stop
+from iarnet.scheduling.queue.task_queue import require_possible_fit
 from iarnet.secrets.base import SecretStore, is_reserved_secret, qualify_secret_name
 from iarnet.store.base import Clock, Store
 from iarnet.tasks.allocations import AllocationService

@@ -7,8 +7,8 @@ from itertools import count
 from pathlib import Path
 from urllib.parse import urlsplit
 
-from iarnet.docker_engine.connection import DockerEngineConnection, TlsFiles
-from iarnet.docker_engine.ssh import SshLogin, SshTunnel
+from iarnet.providers.docker_engine.connection import DockerEngineConnection, TlsFiles
+from iarnet.providers.docker_engine.ssh import SshLogin, SshTunnel
 from tests.integration.remote_engine import CertificateAuthority, Relay, mutual_tls, relay, ssh_host
 
 

@@ -4,10 +4,10 @@ from collections.abc import Sequence
 from contextlib import AbstractAsyncContextManager, nullcontext
 from typing import Any
 
-from iarnet.gateway.noop import NoopGateway
 from iarnet.models.instance import Instance
 from iarnet.models.traffic import Service
 from iarnet.providers.base import Provider
+from iarnet.traffic.gateway.noop import NoopGateway
 
 
 def ignore_expected_events(provider_id: str, instance: str, expected: object) -> AbstractAsyncContextManager[None]:

@@ -21,8 +21,8 @@ from iarnet.providers.kubernetes.images import ClusterImages, PodImage
 from iarnet.providers.kubernetes.namespaces import ensure_namespace
 from iarnet.providers.kubernetes.provider import KubernetesProvider
 from iarnet.providers.kubernetes.workloads import watch_workloads
-from iarnet.registries.client import RegistryClient
-from iarnet.registries.credentials import RegistryCredentials
+from iarnet.providers.registries.client import RegistryClient
+from iarnet.providers.registries.credentials import RegistryCredentials
 from iarnet.secrets.base import SecretStore
 from tests.contract.docker_engine import IMAGE
 from tests.contract.provider_harness import SEND_COMMAND, SERVER_COMMAND, PlainSecrets

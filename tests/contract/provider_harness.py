@@ -10,7 +10,6 @@ from typing import Any, Protocol, cast
 
 import docker
 
-from iarnet.docker_engine.connection import DockerEngineConnection
 from iarnet.models.component import EnvVar
 from iarnet.models.instance import InstanceSpec, PortBinding
 from iarnet.models.provider import ProviderInfo
@@ -22,6 +21,7 @@ from iarnet.providers.docker.container_spec import OWNER_LABEL, container_config
 from iarnet.providers.docker.gateway_container import GatewayImage
 from iarnet.providers.docker.names import DockerNames
 from iarnet.providers.docker.provider import DockerProvider
+from iarnet.providers.docker_engine.connection import DockerEngineConnection
 from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.runtime.ssrf_guard import NO_PRIVATE_HOSTS
 from tests.contract.core_provider import CoreProvider

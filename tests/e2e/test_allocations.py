@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from iarnet.providers.base import LOCAL_PROVIDER_ID
+from iarnet.models.provider import LOCAL_PROVIDER_ID
 from tests.contract.docker_engine import sweeping_client
 from tests.e2e.busybox import application, worker
 from tests.e2e.harness import NodeProcess, until

@@ -8,7 +8,7 @@ import grpc
 import pytest
 
 from iarnet.analysis.json_output import analysis_to_json
-from iarnet.analysis_service import proto_mapping, response_parser
+from iarnet.analysis.service import proto_mapping, response_parser
 from tests.e2e.harness import NodeProcess, until
 from tests.e2e.repository import Repository, example
 

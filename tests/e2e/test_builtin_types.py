@@ -4,7 +4,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from iarnet.resource_types.catalog import load_builtin_types
+from iarnet.data.resource_types.catalog import load_builtin_types
 from tests.backups import require_restic
 from tests.e2e.harness import NodeProcess
 from tests.e2e.repository import repository

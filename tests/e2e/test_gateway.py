@@ -14,7 +14,7 @@ import httpx
 import psutil
 import pytest
 
-from iarnet.gateway.envoy.process.paths import prepare_envoy_paths
+from iarnet.traffic.gateway.envoy.process.paths import prepare_envoy_paths
 from tests.contract.docker_engine import sweeping_client
 from tests.e2e.busybox import application, render_manifest, server
 from tests.e2e.harness import NodeProcess, run_node, until

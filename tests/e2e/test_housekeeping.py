@@ -15,9 +15,9 @@ import docker.errors
 import pytest
 
 from cluster.engines import create_engine, ensure_template
-from iarnet.builds.buildkit import run_build
-from iarnet.docker_engine.client import connect_docker_engine
+from iarnet.providers.builds.buildkit import run_build
 from iarnet.providers.docker.image_removal import ImageRemover
+from iarnet.providers.docker_engine.client import connect_docker_engine
 from tests.contract.docker_engine import IMAGE
 from tests.e2e.harness import HTTP, NodeProcess, run_node, until
 from tests.e2e.hosts import create_internet

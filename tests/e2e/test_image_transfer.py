@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from iarnet.docker_engine.image_ownership import BORROWED_IMAGE_PREFIX
 from iarnet.models.resources import MIB
+from iarnet.providers.docker_engine.image_ownership import BORROWED_IMAGE_PREFIX
 from tests.contract.docker_engine import IMAGE
 from tests.e2e.busybox import application, worker
 from tests.e2e.cluster import ClusterNode, create_cluster, start_network

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from iarnet.providers.base import LOCAL_CLUSTER_ID
+from iarnet.models.provider import LOCAL_CLUSTER_ID
 from iarnet.providers.kubernetes.names import OWNER_LABEL
 from tests.contract.docker_engine import IMAGE
 from tests.e2e.harness import NodeProcess, run_node

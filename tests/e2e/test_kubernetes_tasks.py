@@ -8,8 +8,8 @@ from typing import Any
 
 import pytest
 
+from iarnet.models.provider import LOCAL_CLUSTER_ID
 from iarnet.models.workload import TASK_APP
-from iarnet.providers.base import LOCAL_CLUSTER_ID
 from iarnet.providers.kubernetes.names import COMPONENT_LABEL, KubernetesNames
 from tests.archives import pack_files, unpack_files
 from tests.e2e.harness import NodeProcess, until

@@ -9,7 +9,7 @@ from typing import Any
 import docker
 import pytest
 
-from iarnet.providers.base import LOCAL_CLUSTER_ID
+from iarnet.models.provider import LOCAL_CLUSTER_ID
 from iarnet.providers.kubernetes.names import OWNER_LABEL
 from tests.contract.docker_engine import IMAGE, sweeping_client
 from tests.e2e.harness import NodeProcess, until

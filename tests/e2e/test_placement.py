@@ -7,7 +7,7 @@ from pathlib import Path
 import httpx
 import pytest
 
-from iarnet.providers.base import LOCAL_PROVIDER_ID
+from iarnet.models.provider import LOCAL_PROVIDER_ID
 from tests.contract.docker_engine import IMAGE, sweeping_client
 from tests.e2e.busybox import application, server, worker
 from tests.e2e.harness import NodeProcess, until

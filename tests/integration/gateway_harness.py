@@ -12,19 +12,19 @@ from typing import Any
 
 import httpx
 
-from iarnet.gateway.envoy.config.virtual_hosts import IngressConfig
-from iarnet.gateway.envoy.domains import IngressDomainSync
-from iarnet.gateway.envoy.gateway import EnvoyGateway
-from iarnet.gateway.envoy.process import local
-from iarnet.gateway.envoy.process.admin import EnvoyAdminClient
-from iarnet.gateway.envoy.process.local import EnvoyProcess
-from iarnet.gateway.envoy.process.paths import EnvoyPaths, prepare_envoy_paths
-from iarnet.gateway.envoy.xds.server import AdsServer
 from iarnet.models.instance import Instance
 from iarnet.models.source import GitSource
 from iarnet.models.traffic import EndpointLoad, Service
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from iarnet.store.sql import SqlStore
+from iarnet.traffic.gateway.envoy.config.virtual_hosts import IngressConfig
+from iarnet.traffic.gateway.envoy.domains import IngressDomainSync
+from iarnet.traffic.gateway.envoy.gateway import EnvoyGateway
+from iarnet.traffic.gateway.envoy.process import local
+from iarnet.traffic.gateway.envoy.process.admin import EnvoyAdminClient
+from iarnet.traffic.gateway.envoy.process.local import EnvoyProcess
+from iarnet.traffic.gateway.envoy.process.paths import EnvoyPaths, prepare_envoy_paths
+from iarnet.traffic.gateway.envoy.xds.server import AdsServer
 from tests.ports import find_free_port
 from tests.stores import new_store
 

@@ -14,9 +14,9 @@ from typing import Any
 
 import httpx
 
-from iarnet.certificates.internal_ca import InternalCA
 from iarnet.models.domains import AcmeChallenge
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
+from iarnet.traffic.certificates.internal_ca import InternalCA
 from tests.conftest import skip_missing
 from tests.integration.gateway_harness import WITHIN_S
 from tests.ports import find_free_port

@@ -10,7 +10,6 @@ from typing import Any
 import pytest
 from cryptography import x509
 
-from iarnet.certificates.acme_issuer import AcmeIssuer
 from iarnet.errors import (
     AuthorityError,
     AuthorityRefused,
@@ -21,6 +20,7 @@ from iarnet.errors import (
 )
 from iarnet.models.domains import AcmeChallenge
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
+from iarnet.traffic.certificates.acme_issuer import AcmeIssuer
 from tests.integration.pebble_server import BLOCKED, ChallengeServer, PebbleServer, run_pebble
 from tests.ports import find_free_port
 from workers.node import utc_now

@@ -10,7 +10,7 @@ import grpc
 from api.access import create_authenticator
 from api.rpc.analysis import MAX_CONCURRENT_ANALYSES, AnalysisServicer
 from api.rpc.server import create_grpc_server
-from iarnet.analysis_service.project_paths import ProjectPathResolver
+from iarnet.analysis.service.project_paths import ProjectPathResolver
 from iarnet.models.analysis import Analysis
 from iarnet.rpc.analysis_pb2 import CodeAnalysisRequest
 from iarnet.rpc.analysis_pb2_grpc import CodeAnalysisServiceStub

@@ -24,12 +24,12 @@ from structlog.testing import capture_logs
 from api.access import create_authenticator
 from iarnet.analysis.engine import analyze
 from iarnet.analysis.json_output import analysis_to_json
-from iarnet.analysis_service import proto_mapping, response_parser
-from iarnet.analysis_service.base import is_analysis_reusable
-from iarnet.analysis_service.grpc_client import ExternalAnalyzer
-from iarnet.analysis_service.local import BuiltInAnalyzer
-from iarnet.analysis_service.project_paths import ProjectPathResolver
-from iarnet.analysis_service.temp_dirs import TempDirectories
+from iarnet.analysis.service import proto_mapping, response_parser
+from iarnet.analysis.service.base import is_analysis_reusable
+from iarnet.analysis.service.grpc_client import ExternalAnalyzer
+from iarnet.analysis.service.local import BuiltInAnalyzer
+from iarnet.analysis.service.project_paths import ProjectPathResolver
+from iarnet.analysis.service.temp_dirs import TempDirectories
 from iarnet.config.sections import GrpcSettings, GrpcTlsSettings
 from iarnet.config.settings import Settings
 from iarnet.errors import InvalidConfig

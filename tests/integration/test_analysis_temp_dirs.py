@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from iarnet.analysis_service.temp_dirs import extract_git_tree
+from iarnet.analysis.service.temp_dirs import extract_git_tree
 from iarnet.models.source import GitSource
 from iarnet.sources.git import GitSourceStore
 from tests.e2e.repository import repository

@@ -12,12 +12,12 @@ from temporalio.client import Client
 
 from api.app import create_app
 from api.context import ApiContext
-from iarnet.gateway.envoy.process import local
 from iarnet.models.activity_io import BeginChangeInput
 from iarnet.models.app import Revision
 from iarnet.models.component import Component, Port
 from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
+from iarnet.traffic.gateway.envoy.process import local
 from tests.integration.gateway_harness import ContinuousLoad, GatewayHarness, Replica, run_gateway_harness
 from tests.registries import OfflineRegistryClient
 from tests.stores import create_audit_log

@@ -19,10 +19,10 @@ from typing import Any
 import docker.errors
 import pytest
 
-from iarnet.builds.docker import DockerBuilder
-from iarnet.docker_engine.client import connect_docker_engine
 from iarnet.errors import BuildFailed, ImageUnavailable, InvalidUrl, SourceError
+from iarnet.providers.builds.docker import DockerBuilder
 from iarnet.providers.docker.images import ImageFetcher
+from iarnet.providers.docker_engine.client import connect_docker_engine
 from iarnet.runtime.ssrf_guard import HostAllowlist
 from iarnet.sources.base import RemoteSource
 from iarnet.sources.downloads import SourceDownloader

@@ -18,7 +18,6 @@ import docker.errors
 import pytest
 import pytest_asyncio
 
-from iarnet.builds.docker import DockerBuilder
 from iarnet.errors import (
     BuildFailed,
     IarnetError,
@@ -30,6 +29,7 @@ from iarnet.errors import (
 from iarnet.models.component import BuildSpec
 from iarnet.models.image import BuildRequest, BuildResult
 from iarnet.models.source import GitSource
+from iarnet.providers.builds.docker import DockerBuilder
 from iarnet.sources.base import Downloader
 from iarnet.sources.downloads import SourceDownloader
 from iarnet.sources.git import GitSourceStore

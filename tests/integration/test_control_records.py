@@ -15,15 +15,7 @@ import pytest
 from temporalio.testing import ActivityEnvironment
 
 from activities.sources import SourceActivities
-from iarnet.builds.inputs import open_build_inputs
-from iarnet.builds.unavailable_builder import UnavailableImageBuilder
-from iarnet.certificates.internal_ca import INTERNAL_CA_SECRET
 from iarnet.config.settings import Settings
-from iarnet.control.adoption import AdoptionService
-from iarnet.control.app_state import read_app_state
-from iarnet.control.context import ControlContext
-from iarnet.control.exchange import RecordExchange
-from iarnet.control.records import open_record, sign_record, verify_record
 from iarnet.errors import (
     AlreadyExists,
     Conflict,
@@ -34,6 +26,11 @@ from iarnet.errors import (
     StaleEpoch,
     Unauthorized,
 )
+from iarnet.federation.adoption.adoption import AdoptionService
+from iarnet.federation.adoption.app_state import read_app_state
+from iarnet.federation.adoption.context import ControlContext
+from iarnet.federation.adoption.exchange import RecordExchange
+from iarnet.federation.adoption.records import open_record, sign_record, verify_record
 from iarnet.models.app import Promotion
 from iarnet.models.component import BuildSpec, EnvVar
 from iarnet.models.control import (
@@ -54,12 +51,15 @@ from iarnet.models.source import GitSource, SourceSnapshot
 from iarnet.models.workflow_io import ImportRequest
 from iarnet.network.base import SealingCredentials
 from iarnet.network.loopback import LoopbackCalls
+from iarnet.providers.builds.inputs import open_build_inputs
+from iarnet.providers.builds.unavailable_builder import UnavailableImageBuilder
 from iarnet.providers.registry import ProviderRegistry
 from iarnet.secrets.encrypted_store import EncryptedSecretStore
 from iarnet.sources.base import CommitRequest
 from iarnet.sources.code_repository import GitCodeRepository
 from iarnet.sources.git import GitSourceStore
 from iarnet.store.sql import SqlStore
+from iarnet.traffic.certificates.internal_ca import INTERNAL_CA_SECRET
 from tests.control_records import CREATED_AT, build_claim, build_record, build_state
 from tests.e2e.repository import repository
 from tests.integration.member_credentials import now

@@ -5,8 +5,8 @@ from typing import Any
 import pytest
 from temporalio.worker import ActivityInboundInterceptor, ExecuteActivityInput
 
-from iarnet.docker_engine.client import DockerEngineClient
-from iarnet.docker_engine.connection import DockerEngineConnection
+from iarnet.providers.docker_engine.client import DockerEngineClient
+from iarnet.providers.docker_engine.connection import DockerEngineConnection
 from tests.contract.docker_engine import engine_url
 from tests.e2e.socket_proxy import proxy_docker_socket
 from tests.unit.activities.test_errors import interceptor, is_final

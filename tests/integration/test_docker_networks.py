@@ -15,7 +15,6 @@ import psutil
 import pytest
 from docker.types import IPAMConfig, IPAMPool
 
-from iarnet.docker_engine.connection import DockerEngineConnection
 from iarnet.errors import InsufficientCapacity
 from iarnet.models.component import HealthCheck
 from iarnet.models.provider import ProviderInfo
@@ -23,6 +22,7 @@ from iarnet.models.traffic import AppNetwork
 from iarnet.providers.docker.container_spec import OWNER_LABEL
 from iarnet.providers.docker.network import free_subnets
 from iarnet.providers.docker.provider import DockerProvider
+from iarnet.providers.docker_engine.connection import DockerEngineConnection
 from tests.conftest import skip_missing
 from tests.contract.docker_engine import exec_output
 from tests.contract.provider_harness import (
@@ -43,7 +43,7 @@ HTTP = HealthCheck(type="http", port=PORT, timeout_s=TIMEOUT_S)
 
 ENSURE_NETWORK = """
 import asyncio, sys
-from iarnet.docker_engine.connection import DockerEngineConnection
+from iarnet.providers.docker_engine.connection import DockerEngineConnection
 from iarnet.models.provider import ProviderInfo
 from iarnet.providers.docker.provider import DockerProvider
 

@@ -12,7 +12,6 @@ from typing import Any
 import docker
 import pytest
 
-from iarnet.docker_engine.connection import DockerEngineConnection
 from iarnet.errors import (
     AlreadyExists,
     Conflict,
@@ -27,14 +26,15 @@ from iarnet.errors import (
 )
 from iarnet.models.component import EnvVar, HealthCheck, Volume
 from iarnet.models.instance import InstanceSpec, ListeningSocket, LogQuery, PortBinding
-from iarnet.models.provider import ProviderHealth, ProviderInfo, ProviderRegistration
+from iarnet.models.provider import LOCAL_PROVIDER_ID, ProviderHealth, ProviderInfo, ProviderRegistration
 from iarnet.models.resources import MIB, Resources
-from iarnet.providers.base import LOCAL_PROVIDER_ID, Provider
+from iarnet.providers.base import Provider
 from iarnet.providers.docker.container_spec import OWNER_LABEL
 from iarnet.providers.docker.factory import DockerOptions
 from iarnet.providers.docker.gateway_container import GatewayImage
 from iarnet.providers.docker.images import ImageFetcher
 from iarnet.providers.docker.provider import DockerProvider
+from iarnet.providers.docker_engine.connection import DockerEngineConnection
 from iarnet.providers.registry import ProviderRegistry
 from tests.contract.docker_engine import IMAGE
 from tests.contract.provider_harness import (

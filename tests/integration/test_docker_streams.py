@@ -7,8 +7,8 @@ from typing import Any
 import pytest
 import requests
 
-from iarnet.docker_engine.client import connect_docker_engine
-from iarnet.docker_engine.raw_requests import open_engine_stream, read_json_messages
+from iarnet.providers.docker_engine.client import connect_docker_engine
+from iarnet.providers.docker_engine.raw_requests import open_engine_stream, read_json_messages
 from tests.contract.docker_engine import engine_url
 
 pytestmark = pytest.mark.docker

@@ -11,10 +11,10 @@ from temporalio.testing import ActivityEnvironment
 
 from activities.analysis import AnalysisActivities
 from iarnet.analysis.engine import analyze
-from iarnet.analysis_service.base import ANALYZER_FALLBACK_WARNING
-from iarnet.analysis_service.grpc_client import ExternalAnalyzer
-from iarnet.analysis_service.local import BuiltInAnalyzer
-from iarnet.analysis_service.temp_dirs import TempDirectories
+from iarnet.analysis.service.base import ANALYZER_FALLBACK_WARNING
+from iarnet.analysis.service.grpc_client import ExternalAnalyzer
+from iarnet.analysis.service.local import BuiltInAnalyzer
+from iarnet.analysis.service.temp_dirs import TempDirectories
 from iarnet.models.analysis import Analysis
 from iarnet.models.source import GitSource
 from iarnet.models.workflow_io import AnalyzeRequest

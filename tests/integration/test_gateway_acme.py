@@ -10,10 +10,10 @@ import pytest
 from temporalio.testing import ActivityEnvironment
 
 from activities.certificates import CertificateActivities
-from iarnet.certificates.acme_issuer import AcmeIssuer
-from iarnet.certificates.internal_ca import InternalCA
 from iarnet.models.activity_io import IssueCertificateInput, IssueCertificateResult
 from iarnet.models.domains import Certificate, Domain
+from iarnet.traffic.certificates.acme_issuer import AcmeIssuer
+from iarnet.traffic.certificates.internal_ca import InternalCA
 from tests.integration.gateway_harness import GatewayHarness, run_gateway_harness
 from tests.integration.pebble_server import PebbleServer, run_pebble
 from workers.node import utc_now

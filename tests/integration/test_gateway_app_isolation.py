@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from iarnet.errors import GatewayRefused
-from iarnet.gateway.envoy.config.resources import XdsResources, build_xds_resources
 from iarnet.models.traffic import Route, RouteBackend
+from iarnet.traffic.gateway.envoy.config.resources import XdsResources, build_xds_resources
 from tests.integration.gateway_harness import GIT, PROVIDER, WITHIN_S, GatewayHarness, http_get, run_gateway_harness
 
 pytestmark = pytest.mark.slow

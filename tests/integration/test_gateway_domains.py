@@ -14,10 +14,10 @@ import httpx
 import pytest
 
 from iarnet.errors import GatewayRefused, GatewayUnavailable
-from iarnet.gateway.envoy.process import local
 from iarnet.models.component import HealthCheck
 from iarnet.models.domains import AcmeChallenge, Certificate, Domain
 from iarnet.models.traffic import Route, RouteBackend
+from iarnet.traffic.gateway.envoy.process import local
 from tests.certificate_signer import Signer
 from tests.integration.gateway_harness import (
     GIT,
@@ -414,7 +414,7 @@ async def test_route_changes_apply_to_domains_without_failures(domains_env: Doma
 async def test_reports_occupied_port_and_binds_it_once_free(
     domains_env: DomainHarness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("iarnet.gateway.envoy.xds.server._RETRY_INTERVAL_S", 0.2)
+    monkeypatch.setattr("iarnet.traffic.gateway.envoy.xds.server._RETRY_INTERVAL_S", 0.2)
     replica = await domains_env.harness.replica()
     port = domains_env.harness.ingress.https
     holder = await asyncio.start_server(lambda *_: None, "127.0.0.1", port)

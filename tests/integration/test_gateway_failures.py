@@ -11,10 +11,10 @@ import psutil
 import pytest
 
 from iarnet.errors import GatewayRefused, GatewayUnavailable
-from iarnet.gateway.envoy.config.resources import build_xds_resources
-from iarnet.gateway.envoy.process import local
 from iarnet.models.source import GitSource
 from iarnet.models.traffic import Route, RouteBackend, Service
+from iarnet.traffic.gateway.envoy.config.resources import build_xds_resources
+from iarnet.traffic.gateway.envoy.process import local
 from tests.integration.gateway_harness import (
     PROVIDER,
     WITHIN_S,
@@ -121,7 +121,7 @@ async def test_applies_removals_made_while_node_was_down(harness: GatewayHarness
 async def test_a_change_without_envoy_is_unavailable(
     harness: GatewayHarness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("iarnet.gateway.stored_gateway.APPLY_TIMEOUT_S", 0.2)
+    monkeypatch.setattr("iarnet.traffic.gateway.stored_gateway.APPLY_TIMEOUT_S", 0.2)
     await local.stop_envoy(harness.paths)
     with pytest.raises(GatewayUnavailable, match="Envoy is not connected"):
         await harness.serve()
@@ -193,7 +193,7 @@ async def test_rejected_new_app_leaves_no_listener(harness: GatewayHarness) -> N
 async def test_port_taken_during_downtime_affects_only_its_listener(
     harness: GatewayHarness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("iarnet.gateway.envoy.xds.server._RETRY_INTERVAL_S", 0.2)
+    monkeypatch.setattr("iarnet.traffic.gateway.envoy.xds.server._RETRY_INTERVAL_S", 0.2)
     published = find_free_port()
     await harness.serve(harness.service(host_port=published))
     first = await harness.replica()
@@ -226,7 +226,7 @@ async def test_protocol_change_keeps_endpoints(harness: GatewayHarness) -> None:
 
 
 async def test_a_thousand_services(harness: GatewayHarness, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("iarnet.gateway.stored_gateway.APPLY_TIMEOUT_S", 120.0)
+    monkeypatch.setattr("iarnet.traffic.gateway.stored_gateway.APPLY_TIMEOUT_S", 120.0)
     apps = [f"app{n}" for n in range(350)]
     for app in apps:
         await harness.store.apps.create(app, GitSource(url="https://example.org/app.git"))

@@ -8,9 +8,9 @@ import grpc
 import pytest
 
 from iarnet.errors import GatewayUnavailable
-from iarnet.gateway.envoy.config.clusters import UPSTREAM_IDLE_TIMEOUT_S
-from iarnet.gateway.envoy.process import local
 from iarnet.models.component import HealthCheck
+from iarnet.traffic.gateway.envoy.config.clusters import UPSTREAM_IDLE_TIMEOUT_S
+from iarnet.traffic.gateway.envoy.process import local
 from tests.integration.gateway_harness import (
     GIT,
     PROVIDER,
@@ -261,7 +261,7 @@ async def test_connection_survives_suspension(harness: GatewayHarness) -> None:
 
 
 async def test_admit_fails_if_check_does_not_pass(harness: GatewayHarness, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("iarnet.gateway.stored_gateway.APPLY_TIMEOUT_S", 0.5)
+    monkeypatch.setattr("iarnet.traffic.gateway.stored_gateway.APPLY_TIMEOUT_S", 0.5)
     await harness.serve(harness.service(health=http("/fail", timeout_s=0.2)))
     first = await harness.replica(admitted=False)
     first.failing = True
@@ -343,7 +343,7 @@ async def test_restarted_envoy_reports_failing_instance(harness: GatewayHarness)
 async def test_health_log_truncation_loses_no_results(
     harness: GatewayHarness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("iarnet.gateway.envoy.stats.health_events._MAX_LOG_BYTES", 1)
+    monkeypatch.setattr("iarnet.traffic.gateway.envoy.stats.health_events._MAX_LOG_BYTES", 1)
     await harness.serve(harness.service(health=HANG_CHECK))
     first, second = await healthy_replica(harness), await healthy_replica(harness, 1)
     for _ in range(2):

@@ -11,17 +11,6 @@ import httpx
 import pytest
 
 from iarnet.errors import GatewayUnavailable
-from iarnet.gateway import mesh as mesh_module
-from iarnet.gateway.composite import CompositeGateway
-from iarnet.gateway.envoy.config.virtual_hosts import IngressConfig
-from iarnet.gateway.envoy.domains import IngressDomainSync
-from iarnet.gateway.envoy.gateway import EnvoyGateway
-from iarnet.gateway.envoy.process import local
-from iarnet.gateway.envoy.process.admin import EnvoyAdminClient
-from iarnet.gateway.envoy.process.paths import prepare_envoy_paths
-from iarnet.gateway.envoy.xds.server import AdsServer
-from iarnet.gateway.mesh import GatewayMesh
-from iarnet.gateway.tunnels.sync import TunnelHost, TunnelSync
 from iarnet.models.component import HealthCheck
 from iarnet.models.domains import Domain
 from iarnet.models.plan import Operation, Plan
@@ -31,6 +20,17 @@ from iarnet.models.traffic import Service
 from iarnet.models.tunnels import TunnelAddress
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from iarnet.store.sql import SqlStore
+from iarnet.traffic.gateway import mesh as mesh_module
+from iarnet.traffic.gateway.composite import CompositeGateway
+from iarnet.traffic.gateway.envoy.config.virtual_hosts import IngressConfig
+from iarnet.traffic.gateway.envoy.domains import IngressDomainSync
+from iarnet.traffic.gateway.envoy.gateway import EnvoyGateway
+from iarnet.traffic.gateway.envoy.process import local
+from iarnet.traffic.gateway.envoy.process.admin import EnvoyAdminClient
+from iarnet.traffic.gateway.envoy.process.paths import prepare_envoy_paths
+from iarnet.traffic.gateway.envoy.xds.server import AdsServer
+from iarnet.traffic.gateway.mesh import GatewayMesh
+from iarnet.traffic.gateway.tunnels.sync import TunnelHost, TunnelSync
 from tests.contract.store.builders import begin_input
 from tests.integration.gateway_harness import GIT, ContinuousLoad, Replica, eventually, http_get, instance
 from tests.ports import find_free_port

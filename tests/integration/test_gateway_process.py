@@ -11,10 +11,10 @@ import psutil
 import pytest
 
 from iarnet.errors import PrerequisiteMissing
-from iarnet.gateway.envoy.config import access_log
-from iarnet.gateway.envoy.process import local
-from iarnet.gateway.envoy.process.admin import EnvoyAdminClient
-from iarnet.gateway.envoy.process.paths import EnvoyPaths, prepare_envoy_paths
+from iarnet.traffic.gateway.envoy.config import access_log
+from iarnet.traffic.gateway.envoy.process import local
+from iarnet.traffic.gateway.envoy.process.admin import EnvoyAdminClient
+from iarnet.traffic.gateway.envoy.process.paths import EnvoyPaths, prepare_envoy_paths
 from tests.integration.gateway_harness import ContinuousLoad, eventually, http_get, run_gateway_harness
 
 pytestmark = pytest.mark.slow
@@ -62,7 +62,7 @@ async def test_restarts_envoy_after_exit(paths: EnvoyPaths) -> None:
 
 async def test_truncates_oversized_log(paths: EnvoyPaths, monkeypatch: pytest.MonkeyPatch) -> None:
     envoy = await local.start_envoy(paths)
-    monkeypatch.setattr("iarnet.gateway.envoy.process.local._MAX_LOG_BYTES", 10_000)
+    monkeypatch.setattr("iarnet.traffic.gateway.envoy.process.local._MAX_LOG_BYTES", 10_000)
     with paths.log.open("ab") as file:
         file.write(b"x" * 20_000)
     task = asyncio.create_task(local.supervise_envoy(paths, envoy))
@@ -73,7 +73,7 @@ async def test_truncates_oversized_log(paths: EnvoyPaths, monkeypatch: pytest.Mo
 
 
 async def test_caps_file_sizes_without_a_node(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("iarnet.gateway.envoy.process.local._MAX_FILE_BYTES", 50_000)
+    monkeypatch.setattr("iarnet.traffic.gateway.envoy.process.local._MAX_FILE_BYTES", 50_000)
     async with run_gateway_harness(tmp_path) as harness:
         admin, path = EnvoyAdminClient(harness.paths.admin), harness.paths.access_log
         await access_log.set_access_log_sample_rate(admin, 1.0)
@@ -84,7 +84,7 @@ async def test_caps_file_sizes_without_a_node(tmp_path: Path, monkeypatch: pytes
             await load.wait_for_more()
         assert load.failed == []
         assert path.stat().st_size == 50_000
-        monkeypatch.setattr("iarnet.gateway.envoy.config.access_log._MAX_BYTES", 40_000)
+        monkeypatch.setattr("iarnet.traffic.gateway.envoy.config.access_log._MAX_BYTES", 40_000)
         task = asyncio.create_task(access_log.run_log_rotation(path, admin))
         await eventually(lambda: path.with_name("access.log.1").exists() and path.exists())
         task.cancel()

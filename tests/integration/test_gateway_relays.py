@@ -9,10 +9,10 @@ from pathlib import Path
 import pytest
 
 from iarnet.errors import InvalidInput
-from iarnet.gateway.envoy.process import local
-from iarnet.gateway.envoy.process.paths import prepare_envoy_paths
-from iarnet.gateway.tunnels.relays import RelayNetwork, RelayRequest, Relays
 from iarnet.models.tunnels import TunnelAddress, TunnelGateway
+from iarnet.traffic.gateway.envoy.process import local
+from iarnet.traffic.gateway.envoy.process.paths import prepare_envoy_paths
+from iarnet.traffic.gateway.tunnels.relays import RelayNetwork, RelayRequest, Relays
 from tests.integration.gateway_harness import eventually
 from tests.integration.test_gateway_tunnels import HTTP, http_server, post
 from tests.integration.tunnel_sites import WITHIN_S, Site, Sites, deploy, open_sites, run_on

@@ -13,26 +13,25 @@ import pytest
 from iarnet.config.network import NetworkSettings
 from iarnet.config.settings import Settings
 from iarnet.errors import ImageUnavailable, SpecMismatch
-from iarnet.gateway.envoy.config.bootstrap import build_envoy_bootstrap
-from iarnet.gateway.envoy.domains import IngressDomainSync
-from iarnet.gateway.envoy.gateway import EnvoyGateway
-from iarnet.gateway.envoy.process import local, remote
-from iarnet.gateway.envoy.process.admin import EnvoyAdminClient
-from iarnet.gateway.envoy.process.local import EnvoyProcess
-from iarnet.gateway.envoy.process.paths import EnvoyPaths, prepare_envoy_paths
-from iarnet.gateway.envoy.process.remote import REMOTE_ACCESS_LOG, REMOTE_SOCKET_DIR, RemoteEnvoy
 from iarnet.models.app_traffic import AppMesh
 from iarnet.models.component import HealthCheck
-from iarnet.models.provider import ProviderRegistration
+from iarnet.models.provider import LOCAL_PROVIDER_ID, ProviderRegistration
 from iarnet.models.traffic import Service
 from iarnet.models.tunnels import AppTunnels, Participant
-from iarnet.providers.base import LOCAL_PROVIDER_ID
 from iarnet.providers.docker.exec_stream import ExecStream
 from iarnet.providers.docker.factory import DockerOptions
 from iarnet.providers.docker.gateway_container import GatewayContainer, GatewayImage
 from iarnet.providers.docker.provider import DockerProvider
 from iarnet.providers.registry import ProviderRegistry
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
+from iarnet.traffic.gateway.envoy.config.bootstrap import build_envoy_bootstrap
+from iarnet.traffic.gateway.envoy.domains import IngressDomainSync
+from iarnet.traffic.gateway.envoy.gateway import EnvoyGateway
+from iarnet.traffic.gateway.envoy.process import local, remote
+from iarnet.traffic.gateway.envoy.process.admin import EnvoyAdminClient
+from iarnet.traffic.gateway.envoy.process.local import EnvoyProcess
+from iarnet.traffic.gateway.envoy.process.paths import EnvoyPaths, prepare_envoy_paths
+from iarnet.traffic.gateway.envoy.process.remote import REMOTE_ACCESS_LOG, REMOTE_SOCKET_DIR, RemoteEnvoy
 from tests.contract.docker_engine import engine_url, sweeping_client
 from tests.contract.provider_harness import PlainSecrets
 from tests.integration.gateway_harness import (

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from iarnet.gateway import endpoint_waits
 from iarnet.models.component import OutlierDetection
+from iarnet.traffic.gateway import endpoint_waits
 from tests.integration.gateway_harness import (
     WITHIN_S,
     ContinuousLoad,

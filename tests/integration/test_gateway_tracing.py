@@ -9,9 +9,9 @@ import httpx
 import pytest
 from opentelemetry.proto.trace.v1.trace_pb2 import Span
 
-from iarnet.gateway.envoy.config.request_tracing import TRACING, RequestTracing
-from iarnet.gateway.envoy.process.admin import EnvoyAdminClient
 from iarnet.models.domains import Domain
+from iarnet.traffic.gateway.envoy.config.request_tracing import TRACING, RequestTracing
+from iarnet.traffic.gateway.envoy.process.admin import EnvoyAdminClient
 from tests.integration.gateway_harness import GatewayHarness, Replica, eventually, run_gateway_harness
 from tests.integration.remote_engine import CertificateAuthority
 from tests.otlp_receiver import Collector, read_attributes, run_collector

@@ -12,11 +12,11 @@ import httpx
 import psutil
 import pytest
 
-from iarnet.gateway.envoy.config import access_log
-from iarnet.gateway.envoy.process import local
-from iarnet.gateway.envoy.process.admin import EnvoyAdminClient
-from iarnet.gateway.envoy.stats import parser, sampler
 from iarnet.models.traffic import Route, RouteBackend, Service, ServiceTraffic
+from iarnet.traffic.gateway.envoy.config import access_log
+from iarnet.traffic.gateway.envoy.process import local
+from iarnet.traffic.gateway.envoy.process.admin import EnvoyAdminClient
+from iarnet.traffic.gateway.envoy.stats import parser, sampler
 from tests.integration.gateway_harness import (
     WITHIN_S,
     ContinuousLoad,

@@ -15,13 +15,13 @@ import grpc
 import pytest
 
 from iarnet.errors import GatewayRefused
-from iarnet.gateway.envoy.config import bootstrap
-from iarnet.gateway.envoy.config.tunnel_protocol import endpoint_key, server_name
-from iarnet.gateway.envoy.process import local
-from iarnet.gateway.envoy.process.paths import EnvoyPaths
 from iarnet.models.component import HealthCheck
 from iarnet.models.traffic import ServedPort, Service
 from iarnet.models.tunnels import AppTunnels, Participant, TunnelAddress, TunnelGateway
+from iarnet.traffic.gateway.envoy.config import bootstrap
+from iarnet.traffic.gateway.envoy.config.tunnel_protocol import endpoint_key, server_name
+from iarnet.traffic.gateway.envoy.process import local
+from iarnet.traffic.gateway.envoy.process.paths import EnvoyPaths
 from tests.integration.gateway_harness import eventually
 from tests.integration.tunnel_sites import (
     INSTANCE_IP,

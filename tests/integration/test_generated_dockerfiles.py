@@ -20,8 +20,8 @@ from iarnet.analysis.base import ProjectProfile
 from iarnet.analysis.ecosystems.detector_registry import ECOSYSTEMS
 from iarnet.analysis.in_memory_source_tree import InMemorySourceTree
 from iarnet.analysis.repo_files import CachedRepoFiles
-from iarnet.builds.build_log import BuildLog
-from iarnet.builds.buildkit import run_build
+from iarnet.providers.builds.build_log import BuildLog
+from iarnet.providers.builds.buildkit import run_build
 from tests.conftest import skip_missing
 
 pytestmark = [pytest.mark.slow, pytest.mark.docker, pytest.mark.timeout(600)]

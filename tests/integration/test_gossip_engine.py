@@ -11,12 +11,12 @@ import pytest
 from structlog.testing import capture_logs
 
 from iarnet.errors import NodeUnreachable, NotFound, StoreUnavailable
-from iarnet.gossip.messages import Ack, Claim, Entry, Offer, Ping, Revocations, Stamp, Update
 from iarnet.models.gossip import LOCAL
 from iarnet.models.network import AdvertisedProvider, NodeInfo, Peer
 from iarnet.models.resources import Resources
 from iarnet.network.base import Link
 from iarnet.network.engine import GossipEngine
+from iarnet.network.gossip.messages import Ack, Claim, Entry, Offer, Ping, Revocations, Stamp, Update
 from iarnet.network.gossip_codec import MAX_ENTRY_BYTES, Notary, decode_message, encode_message
 from iarnet.network.membership.credentials import Credentials
 from iarnet.network.transport.dialer import GrpcDialer

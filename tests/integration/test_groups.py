@@ -13,25 +13,25 @@ import pytest
 from iarnet.config.settings import Settings
 from iarnet.config.tasks import TaskSettings
 from iarnet.errors import AlreadyExists, Conflict, Forbidden, InvalidInput, NodeUnreachable, NotFound, PayloadTooLarge
-from iarnet.groups import records
-from iarnet.groups.base import GroupTiming
-from iarnet.groups.service import MAX_INVITATIONS_PER_NODE, GroupService
+from iarnet.federation.groups import records
+from iarnet.federation.groups.base import GroupTiming
+from iarnet.federation.groups.service import MAX_INVITATIONS_PER_NODE, GroupService
+from iarnet.federation.sharing.controllers import ControlTable
+from iarnet.federation.sharing.leases import LeaseService
+from iarnet.federation.sharing.partitions import Partitions
+from iarnet.federation.sharing.scoped_provider import MemberScopes
 from iarnet.models.group import INVITE_TO_GROUP, JOIN_GROUP, UPDATE_GROUP, GroupQueueEntry, GroupUpdate
 from iarnet.models.network import NodeInfo, Peer
 from iarnet.models.provider import ProviderHealth, ProviderInfo, ProviderState
 from iarnet.models.resources import MIB, Capacity, Resources
 from iarnet.models.task import ACTIVE_STATES, Task, TaskSpec
 from iarnet.network.base import NodeCredentials
-from iarnet.planning.task_graph import expand_submission
 from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.providers.peer.dispatcher import register_provider_methods
 from iarnet.providers.peer.reservations import PeerReservations
 from iarnet.providers.registry import ProviderRegistry
+from iarnet.scheduling.queue.task_graph import expand_submission
 from iarnet.secrets.encrypted_store import EncryptedSecretStore
-from iarnet.sharing.controllers import ControlTable
-from iarnet.sharing.leases import LeaseService
-from iarnet.sharing.partitions import Partitions
-from iarnet.sharing.scoped_provider import MemberScopes
 from iarnet.store.sql import SqlStore
 from iarnet.tasks.dispatcher import TaskDispatcher
 from tests.integration.member_credentials import now

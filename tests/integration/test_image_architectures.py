@@ -15,11 +15,11 @@ import httpx
 import pytest
 
 from activities.planning import PlanningActivities
-from activities.prepare.host_ports import HostPortAllocator
-from iarnet.builds.docker import DockerBuilder
+from iarnet.apps.prepare.host_ports import HostPortAllocator
 from iarnet.errors import InsufficientCapacity
 from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.providers.base import ImageSource
+from iarnet.providers.builds.docker import DockerBuilder
 from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.runtime.ssrf_guard import NO_PRIVATE_HOSTS, HostAllowlist
 from tests.conftest import skip_missing

@@ -12,8 +12,6 @@ from typing import Any, NoReturn
 import pytest
 
 from iarnet.errors import GatewayRefused, ProviderRefused
-from iarnet.gateway.cluster import ClusterGateway
-from iarnet.gateway.mesh import GatewayMesh
 from iarnet.models.app_traffic import AppMesh
 from iarnet.models.component import EnvVar, HealthCheck
 from iarnet.models.container import ContainerOptions
@@ -30,6 +28,8 @@ from iarnet.providers.kubernetes.images import PodImage
 from iarnet.providers.kubernetes.kinds import Kind, Object
 from iarnet.providers.kubernetes.traffic_manifests import Backend
 from iarnet.store.sql import SqlStore
+from iarnet.traffic.gateway.cluster import ClusterGateway
+from iarnet.traffic.gateway.mesh import GatewayMesh
 from tests.contract.kubernetes_harness import CLUSTER_TIMEOUT_S, KubernetesHarness, kubernetes_harness
 from tests.contract.provider_harness import PlainSecrets
 from tests.contract.store.test_firewall import build_rule

@@ -11,22 +11,22 @@ from pathlib import Path
 import pytest
 
 from iarnet.config.kubernetes import KubernetesOptions
-from iarnet.docker_engine.client import DockerEngineClient
-from iarnet.docker_engine.connection import DockerEngineConnection
 from iarnet.errors import ProviderError, ProviderRefused
-from iarnet.gateway.envoy.process.local import find_envoy_binary
-from iarnet.gateway.tunnels.pods import PodTunnels
 from iarnet.models.app_traffic import AppTraffic
 from iarnet.models.gateway_pod import assign_listener_ports
 from iarnet.models.traffic import Endpoint, ServedPort, Service
 from iarnet.models.tunnels import AppTunnels, Participant
 from iarnet.providers.docker.gateway_container import DEFAULT_BASE_IMAGE, build_gateway_image
 from iarnet.providers.docker.images import ImageFetcher
+from iarnet.providers.docker_engine.client import DockerEngineClient
+from iarnet.providers.docker_engine.connection import DockerEngineConnection
 from iarnet.providers.kubernetes.client import KubernetesClient
 from iarnet.providers.kubernetes.cluster import Cluster
 from iarnet.providers.kubernetes.credentials import TrustedKubeconfig
 from iarnet.providers.kubernetes.gateway_pods import ClusterGatewayPods
 from iarnet.providers.kubernetes.images import PodImage
+from iarnet.traffic.gateway.envoy.process.local import find_envoy_binary
+from iarnet.traffic.gateway.tunnels.pods import PodTunnels
 from tests.contract.docker_engine import IMAGE, engine_url
 from tests.e2e.busybox import SERVE
 from tests.integration.gateway_harness import eventually

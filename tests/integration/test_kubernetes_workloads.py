@@ -33,7 +33,7 @@ from iarnet.providers.kubernetes.images import PodImage
 from iarnet.providers.kubernetes.namespaces import ensure_namespace
 from iarnet.providers.kubernetes.pull_secrets import refresh_pull_secrets
 from iarnet.providers.kubernetes.workloads import watch_workloads
-from iarnet.registries.credentials import RegistryCredentials, format_docker_config
+from iarnet.providers.registries.credentials import RegistryCredentials, format_docker_config
 from iarnet.secrets.base import variable_secret_prefix
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from tests.contract.docker_engine import IMAGE, engine_url

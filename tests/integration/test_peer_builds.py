@@ -18,15 +18,14 @@ from typing import Any
 import psutil
 import pytest
 
-from iarnet.builds.peer import PeerBuilder
-from iarnet.builds.pool import BuilderPool
 from iarnet.config.settings import Settings
 from iarnet.errors import BuildFailed, Forbidden, ImageUnavailable, InsufficientCapacity, InvalidInput, InvalidUrl
 from iarnet.models.component import BuildSpec, EnvVar
 from iarnet.models.image import BuildRequest, PeerBuildRequest
-from iarnet.models.provider import ProviderInfo
+from iarnet.models.provider import LOCAL_PROVIDER_ID, ProviderInfo
 from iarnet.models.registry import RegistryCredential
-from iarnet.providers.base import LOCAL_PROVIDER_ID
+from iarnet.providers.builds.peer import PeerBuilder
+from iarnet.providers.builds.pool import BuilderPool
 from iarnet.providers.docker.factory import DockerOptions
 from iarnet.providers.registry import ProviderRegistry
 from iarnet.runtime.ssrf_guard import HostAllowlist

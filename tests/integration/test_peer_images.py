@@ -220,7 +220,7 @@ async def test_borrower_cannot_pull_from_a_registry_of_its_choice(
     async def resolve_as_public(*_: object, **__: object) -> None:
         return None
 
-    monkeypatch.setattr("iarnet.docker_engine.registries.resolve_host_addresses", resolve_as_public)
+    monkeypatch.setattr("iarnet.providers.docker_engine.registries.resolve_host_addresses", resolve_as_public)
     with run_registry() as registry:
         registry.is_private = False
         with pytest.raises(ImageUnavailable, match="Peers may not pull"):

@@ -10,8 +10,8 @@ import pytest
 from iarnet.errors import InvalidInput, PayloadTooLarge, ProviderError, ProviderUnavailable
 from iarnet.models.task import Task, TaskResources
 from iarnet.models.task_files import FileLimits
-from iarnet.planning.task_lifecycle import request_stop
 from iarnet.providers.peer.codec import encode_error
+from iarnet.scheduling.queue.task_lifecycle import request_stop
 from tests.archives import pack_files
 from tests.contract.peer_harness import peer_harness
 from tests.contract.provider_harness import instance_spec

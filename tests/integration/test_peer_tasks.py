@@ -15,13 +15,13 @@ from iarnet.models.provider import ProviderHealth, ProviderInfo, ProviderState
 from iarnet.models.resources import GIB, Capacity, Resources
 from iarnet.models.task import Task, TaskNotice, TaskSpec
 from iarnet.network.base import PeerMethod
-from iarnet.planning.task_graph import expand_submission
-from iarnet.planning.task_lifecycle import request_stop
 from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.providers.peer.codec import encode_error, encode_result
 from iarnet.providers.peer.methods import ReservationResult
 from iarnet.providers.peer.reservations import PeerReservations
 from iarnet.providers.registry import ProviderRegistry
+from iarnet.scheduling.queue.task_graph import expand_submission
+from iarnet.scheduling.queue.task_lifecycle import request_stop
 from iarnet.secrets.encrypted_store import EncryptedSecretStore
 from iarnet.store.sql import SqlStore
 from iarnet.tasks.dispatcher import TaskDispatcher

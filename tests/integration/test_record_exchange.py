@@ -8,11 +8,11 @@ from typing import Any, NamedTuple
 import pytest
 
 from iarnet.errors import InvalidInput, ProviderRefused
-from iarnet.metering.record_exchange import METHOD, RecordExchange
 from iarnet.models.cost import MAX_PAGE_RECORDS
 from iarnet.models.lease import Lease
 from iarnet.models.network import Member
 from iarnet.models.resources import Resources
+from iarnet.monitoring.metering.record_exchange import METHOD, RecordExchange
 from iarnet.store.base import Store
 from tests.contract.store.builders import ManualClock
 from tests.contract.store.test_owner_records import build_record

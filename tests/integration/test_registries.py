@@ -7,9 +7,6 @@ from pathlib import Path
 import docker
 import pytest
 
-from iarnet.builds.docker import DockerBuilder
-from iarnet.builds.pool import BuildEngine, BuilderPool
-from iarnet.docker_engine.client import connect_docker_engine
 from iarnet.errors import (
     IarnetError,
     ImageUnavailable,
@@ -19,10 +16,13 @@ from iarnet.errors import (
     ProviderRefused,
     ProviderUnavailable,
 )
+from iarnet.providers.builds.docker import DockerBuilder
+from iarnet.providers.builds.pool import BuildEngine, BuilderPool
 from iarnet.providers.docker.images import ImageFetcher
+from iarnet.providers.docker_engine.client import connect_docker_engine
 from iarnet.providers.kubernetes.images import ClusterImages
-from iarnet.registries.client import RegistryClient
-from iarnet.registries.credentials import RegistryCredentials, format_docker_config
+from iarnet.providers.registries.client import RegistryClient
+from iarnet.providers.registries.credentials import RegistryCredentials, format_docker_config
 from iarnet.runtime.ssrf_guard import HostAllowlist
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from tests.integration.private_registry import PASSWORD, PrivateRegistry, run_private_registry

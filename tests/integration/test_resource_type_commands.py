@@ -10,13 +10,13 @@ from urllib.parse import quote
 import grpc
 import pytest
 
-from iarnet.managed.probes import find_problem
+from iarnet.data.resource_types.catalog import load_builtin_types
+from iarnet.data.resource_types.templates import render_binding_env
+from iarnet.data.resources.probes import find_problem
 from iarnet.models.component import Component
 from iarnet.models.resource_type import ResourceType
 from iarnet.models.resource_url import parse_resource_url
 from iarnet.providers.docker.container_spec import OWNER_LABEL
-from iarnet.resource_types.catalog import load_builtin_types
-from iarnet.resource_types.templates import render_binding_env
 from tests.contract.docker_engine import engine_url, sweeping_client
 from tests.e2e.harness import until
 from tests.resource_client.image import CLIENT_IMAGE, analyze_server, build_client_image, require_server_image

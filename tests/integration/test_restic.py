@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from iarnet.backups.restic import ResticRepository
+from iarnet.data.backups.restic import ResticRepository
 from iarnet.errors import BackupCorrupt, BackupTargetFull, NotFound, PrerequisiteMissing, WrongBackupKey
 from iarnet.models.backup import StoredStream
 from tests.backups import damage_largest_pack, mount_small_disk, require_restic

@@ -16,14 +16,14 @@ import pytest
 
 from iarnet.config.settings import Settings
 from iarnet.errors import AlreadyExists, InvalidUrl, PortTaken, ServiceError, ServiceTimeout, ServiceUnavailable
-from iarnet.gateway.envoy.process.local import find_envoy, stop_envoy
-from iarnet.gateway.envoy.process.paths import prepare_envoy_paths
 from iarnet.models.service_registry import ServiceEntry, ServiceId, ServiceSpec
-from iarnet.services import address_policy
-from iarnet.services.gateway import MAX_RESPONSE_BYTES
-from iarnet.services.registry import ServiceRegistry
-from iarnet.services.targets import ServiceRequest, ServiceResponse
 from iarnet.store.sql import SqlStore
+from iarnet.traffic.gateway.envoy.process.local import find_envoy, stop_envoy
+from iarnet.traffic.gateway.envoy.process.paths import prepare_envoy_paths
+from iarnet.traffic.service_registry import address_policy
+from iarnet.traffic.service_registry.gateway import MAX_RESPONSE_BYTES
+from iarnet.traffic.service_registry.registry import ServiceRegistry
+from iarnet.traffic.service_registry.targets import ServiceRequest, ServiceResponse
 from tests.certificate_signer import Signer
 from tests.contract.store.builders import ManualClock
 from tests.http_backend import Backend, run_backend

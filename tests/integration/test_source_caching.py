@@ -12,7 +12,7 @@ from activities.analysis import AnalysisActivities
 from activities.deployments import DeploymentRecordActivities
 from activities.node_selection import standalone_node_selector
 from iarnet.analysis.engine import analyze
-from iarnet.analysis_service.local import BuiltInAnalyzer
+from iarnet.analysis.service.local import BuiltInAnalyzer
 from iarnet.models.analysis import Analysis
 from iarnet.models.source import GitSource
 from iarnet.models.workflow_io import AnalyzeRequest

@@ -12,16 +12,16 @@ from typing import Any
 
 import pytest
 
-from iarnet.builds.unavailable_builder import UnavailableImageBuilder
+from iarnet.data.volumes.lifecycle import VolumeHelpers
+from iarnet.data.volumes.mounts import MountedVolumes, copy_verified, index_target, send_changes
 from iarnet.errors import ImageUnavailable, InsufficientCapacity, NotFound, ProviderError, ProviderRefused
 from iarnet.models.source import GitSource
 from iarnet.models.volume_helper import HelperVolume, VolumeHelper
 from iarnet.providers.base import Provider
+from iarnet.providers.builds.unavailable_builder import UnavailableImageBuilder
 from iarnet.providers.docker.container_spec import volume_labels
 from iarnet.providers.exec_result import collect_exec_result
 from iarnet.store.sql import SqlStore
-from iarnet.volumes.lifecycle import VolumeHelpers
-from iarnet.volumes.mounts import MountedVolumes, copy_verified, index_target, send_changes
 from tests.contract.gateway_doubles import SingleItemRegistry
 from tests.contract.kubernetes_harness import kubernetes_harness
 from tests.contract.provider_harness import DockerHarness, SingleImageSource, docker_harness

@@ -11,16 +11,16 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from iarnet.gateway.envoy.config.resources import build_xds_resources
-from iarnet.gateway.envoy.process import local
-from iarnet.gateway.envoy.process.admin import EnvoyAdminClient
-from iarnet.gateway.envoy.process.paths import prepare_envoy_paths
-from iarnet.gateway.envoy.xds.server import AdsServer
-from iarnet.gateway.tunnels.identity import KEY_FILE
-from iarnet.gateway.tunnels.relay_envoy import RelayEnvoy
-from iarnet.gateway.tunnels.sync import TunnelHost, TunnelSync
 from iarnet.models.traffic import Endpoint, ServedPort, Service
 from iarnet.models.tunnels import AppTunnels, Participant, TunnelAddress
+from iarnet.traffic.gateway.envoy.config.resources import build_xds_resources
+from iarnet.traffic.gateway.envoy.process import local
+from iarnet.traffic.gateway.envoy.process.admin import EnvoyAdminClient
+from iarnet.traffic.gateway.envoy.process.paths import prepare_envoy_paths
+from iarnet.traffic.gateway.envoy.xds.server import AdsServer
+from iarnet.traffic.gateway.tunnels.identity import KEY_FILE
+from iarnet.traffic.gateway.tunnels.relay_envoy import RelayEnvoy
+from iarnet.traffic.gateway.tunnels.sync import TunnelHost, TunnelSync
 from tests.e2e.hosts import Host, Internet, create_internet
 from tests.integration.gateway_harness import eventually
 

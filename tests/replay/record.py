@@ -21,7 +21,7 @@ from temporalio.client import Client, WorkflowFailureError
 from activities.leases import notify_lease_workflow
 from activities.open_runs import is_run_open
 from activities.options import SHARED_TASK_QUEUE
-from iarnet.control.records import sign_record
+from iarnet.federation.adoption.records import sign_record
 from iarnet.models.control import ControlEntry
 from iarnet.models.sharing import PeerLease, Scope
 from iarnet.network.membership.certificates import generate_key, load_authority

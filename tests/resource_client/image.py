@@ -5,9 +5,9 @@ from pathlib import Path
 
 from iarnet.analysis.engine import analyze
 from iarnet.analysis.in_memory_source_tree import InMemorySourceTree
+from iarnet.data.resource_types.templates import DECLARATION_FILE, render_declaration
 from iarnet.models.component import Component
 from iarnet.models.resource_type import ResourceType
-from iarnet.resource_types.templates import DECLARATION_FILE, render_declaration
 from tests.conftest import skip_missing
 from tests.contract.docker_engine import engine_url
 

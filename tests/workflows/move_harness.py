@@ -14,20 +14,20 @@ from temporalio.client import Client, WorkflowHandle
 
 from activities.moves import MoveActivities
 from activities.options import SHARED_TASK_QUEUE
-from iarnet.builds.unavailable_builder import UnavailableImageBuilder
-from iarnet.gateway.noop import NoopGateway
+from iarnet.data.volumes import agent
+from iarnet.data.volumes.lifecycle import VolumeHelpers
+from iarnet.data.volumes.mounts import AGENT_COMMAND
+from iarnet.data.volumes.moves import VolumeMover
 from iarnet.models.instance import Instance, InstanceSpec, OutputChunk
 from iarnet.models.move import MOVE_WORKFLOW, Move, MoveRequest
 from iarnet.models.provider import ProviderHealth, ProviderState
 from iarnet.models.reconciliation import ManagedObject
 from iarnet.models.traffic import AppNetwork
 from iarnet.models.volume import build_volume_key
+from iarnet.providers.builds.unavailable_builder import UnavailableImageBuilder
 from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.store.sql import SqlStore
-from iarnet.volumes import agent
-from iarnet.volumes.lifecycle import VolumeHelpers
-from iarnet.volumes.mounts import AGENT_COMMAND
-from iarnet.volumes.moves import VolumeMover
+from iarnet.traffic.gateway.noop import NoopGateway
 from tests.contract.gateway_doubles import SingleItemRegistry
 from tests.stores import new_store
 from tests.workflows.release_harness import NODE, ReleaseHarness, clock, wait_for_error

@@ -16,17 +16,17 @@ from activities.leases import LeaseActivities
 from iarnet.config.devices import DeviceSettings
 from iarnet.config.settings import Settings
 from iarnet.config.sharing import SharingSettings
+from iarnet.federation.sharing.leases import LeaseService
+from iarnet.federation.sharing.scoped_provider import MemberScope
 from iarnet.models.container import ContainerOptions
 from iarnet.models.instance import InstanceSpec
 from iarnet.models.network import Member
-from iarnet.models.provider import ProviderState
+from iarnet.models.provider import LOCAL_PROVIDER_ID, ProviderState
 from iarnet.models.resources import GIB, MIB, Capacity, Resources
-from iarnet.providers.base import LOCAL_PROVIDER_ID, Provider
+from iarnet.providers.base import Provider
 from iarnet.providers.docker.factory import DockerOptions
 from iarnet.providers.registry import ProviderRegistry
 from iarnet.secrets.encrypted_store import EncryptedSecretStore
-from iarnet.sharing.leases import LeaseService
-from iarnet.sharing.scoped_provider import MemberScope
 from iarnet.store.sql import SqlStore
 from tests.contract.docker_engine import IMAGE, engine_url, sweeping_client
 from tests.stores import new_store

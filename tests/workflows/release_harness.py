@@ -18,16 +18,13 @@ from activities.instances import InstanceActivities
 from activities.node_selection import standalone_node_selector
 from activities.options import SHARED_TASK_QUEUE
 from activities.planning import PlanningActivities
-from activities.prepare.host_ports import HostPortAllocator
-from activities.prepare.revisions import RevisionResolver
 from activities.watches import WatchActivities
 from iarnet.analysis.engine import analyze
 from iarnet.analysis.overrides import apply_overrides
-from iarnet.analysis_service.local import BuiltInAnalyzer
-from iarnet.builds.unavailable_builder import UnavailableImageBuilder
+from iarnet.analysis.service.local import BuiltInAnalyzer
+from iarnet.apps.prepare.host_ports import HostPortAllocator
+from iarnet.apps.prepare.revisions import RevisionResolver
 from iarnet.errors import ProviderRefused, ProviderUnavailable
-from iarnet.gateway.base import Gateways
-from iarnet.gateway.noop import NoopGateway
 from iarnet.models.app import Revision
 from iarnet.models.component import Component, HealthCheck, PlacementConstraints, Port, Volume
 from iarnet.models.deployment import Deployment
@@ -37,11 +34,14 @@ from iarnet.models.provider import ProviderHealth, ProviderState, ProviderStatus
 from iarnet.models.source import GitSource
 from iarnet.models.workflow_io import ChangeRequest
 from iarnet.monitoring.registry import ProviderMonitorRegistry
+from iarnet.providers.builds.unavailable_builder import UnavailableImageBuilder
 from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.providers.registry import ProviderRegistry
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from iarnet.sources.git import GitSourceStore
 from iarnet.store.sql import SqlStore
+from iarnet.traffic.gateway.base import Gateways
+from iarnet.traffic.gateway.noop import NoopGateway
 from workers.pools import ActivityGroups, create_workers, run_workers
 
 NODE = "here"

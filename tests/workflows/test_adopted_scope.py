@@ -9,8 +9,8 @@ from temporalio.client import Client
 from iarnet.errors import ProviderUnavailable, StaleEpoch
 from iarnet.models.control import ControlClaim, ControlEntry, ControlRecord
 from iarnet.models.network import Member
+from iarnet.models.provider import LOCAL_PROVIDER_ID
 from iarnet.models.sharing import join_remote_id
-from iarnet.providers.base import LOCAL_PROVIDER_ID
 from tests.workflows.owner_node import build_spec, open_owner
 
 pytestmark = pytest.mark.docker

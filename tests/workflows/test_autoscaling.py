@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 from temporalio.client import Client
 
-from iarnet.autoscaling.controller import AutoscalingController
+from iarnet.apps.autoscaling.controller import AutoscalingController
 from iarnet.models.autoscaler import AutoscalerStatus, ScalingPolicy
 from iarnet.models.quota import Quota
 from iarnet.models.usage import InstanceReading, TrafficReading, Usage, UsageReport

@@ -7,13 +7,13 @@ import pytest
 from temporalio.client import Client
 
 from iarnet.errors import InsufficientCapacity, ProviderRefused
+from iarnet.federation.sharing import scoped_provider
 from iarnet.models.instance import InstanceSpec
 from iarnet.models.peer_workloads import MAX_PEER_TASKS
+from iarnet.models.provider import LOCAL_PROVIDER_ID
 from iarnet.models.resources import MIB, Resources
 from iarnet.models.scheduler import ProviderAttributes
 from iarnet.models.workload import TASK_APP, TASK_EPOCH, build_task_instance_name
-from iarnet.providers.base import LOCAL_PROVIDER_ID
-from iarnet.sharing import scoped_provider
 from tests.contract.docker_engine import IMAGE
 from tests.workflows.owner_node import CAPACITY, OwnerNode, build_spec, open_owner, until
 

@@ -11,18 +11,18 @@ import pytest
 from temporalio.client import Client
 
 from iarnet.errors import GatewayRefused, InvalidInput, PayloadTooLarge, StaleEpoch
-from iarnet.gateway.peer import PeerGateway
+from iarnet.federation.sharing.traffic import BorrowedGateways
 from iarnet.models.app_traffic import AppTraffic
 from iarnet.models.component import HealthCheck
 from iarnet.models.firewall import AppLink
 from iarnet.models.instance import Instance
 from iarnet.models.network import Member
 from iarnet.models.peer_traffic import CONFIGURE_GATEWAY, QUERY_GATEWAY, ConfigureRequest, QueryRequest, QueryResponse
+from iarnet.models.provider import LOCAL_PROVIDER_ID
 from iarnet.models.traffic import Service
 from iarnet.network.base import PeerMethods
-from iarnet.providers.base import LOCAL_PROVIDER_ID
-from iarnet.sharing.traffic import BorrowedGateways
 from iarnet.store.sql import SqlStore
+from iarnet.traffic.gateway.peer import PeerGateway
 from tests.integration.gateway_harness import GIT, eventually_closed, http_get
 from tests.ports import find_free_port
 from tests.stores import new_store

@@ -17,15 +17,15 @@ from activities.certificates import CertificateActivities, ensure_certificate_wa
 from activities.errors import ActivityFailureInterceptor
 from activities.node_selection import NodeSelectionActivities, standalone_node_selector
 from activities.options import SHARED_TASK_QUEUE, node_task_queue
-from iarnet.certificates.base import IssuedCertificate, PublishChallenge
-from iarnet.certificates.internal_ca import InternalCA
 from iarnet.errors import AuthorityRefused, GatewayUnavailable, NotFound, RateLimited
-from iarnet.gateway.noop import NoopGateway
 from iarnet.models.activity_io import CertificateStatus
 from iarnet.models.domains import AcmeChallenge, Certificate, Domain
 from iarnet.models.source import GitSource
 from iarnet.secrets.encrypted_store import EncryptedSecretStore
 from iarnet.store.sql import SqlStore
+from iarnet.traffic.certificates.base import IssuedCertificate, PublishChallenge
+from iarnet.traffic.certificates.internal_ca import InternalCA
+from iarnet.traffic.gateway.noop import NoopGateway
 from tests.stores import new_store
 from workers.node import utc_now
 from workers.sandbox import create_workflow_runner

@@ -12,12 +12,12 @@ import pytest
 from temporalio.client import Client
 
 from iarnet.errors import IarnetError, PortTaken, ProviderRefused, SpecMismatch
+from iarnet.federation.sharing import leases
 from iarnet.models.component import HealthCheck, Volume
 from iarnet.models.container import ContainerOptions
 from iarnet.models.instance import InstanceSpec, LogQuery, PortBinding
 from iarnet.models.resources import MIB
 from iarnet.providers.docker.borrowed_images import name_borrowed_image
-from iarnet.sharing import leases
 from tests.contract.docker_engine import IMAGE, engine_url
 from tests.ports import find_free_port
 from tests.workflows.owner_node import OwnerNode, build_spec, open_owner, until

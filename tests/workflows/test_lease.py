@@ -20,15 +20,15 @@ from iarnet.errors import (
     SpecMismatch,
     StaleEpoch,
 )
+from iarnet.federation.sharing.scoped_provider import MemberScope
 from iarnet.models.component import EnvVar, HealthCheck, Volume
 from iarnet.models.instance import LogQuery, PortBinding
 from iarnet.models.lease import Lease
+from iarnet.models.provider import LOCAL_PROVIDER_ID
 from iarnet.models.resources import MIB, Resources
 from iarnet.models.sharing import PeerLease
 from iarnet.models.variables import format_secret_reference
-from iarnet.providers.base import LOCAL_PROVIDER_ID
 from iarnet.providers.docker.borrowed_images import name_borrower_repository
-from iarnet.sharing.scoped_provider import MemberScope
 from tests.contract.docker_engine import IMAGE, engine_url
 from tests.workflows.owner_node import CAPACITY, OwnerNode, build_spec, clock, open_owner, until
 

@@ -9,7 +9,8 @@ from pathlib import Path
 import pytest
 from temporalio.client import Client
 
-from iarnet.builds.unavailable_builder import UnavailableImageBuilder
+from iarnet.data.volumes.lifecycle import VolumeHelpers
+from iarnet.data.volumes.moves import VolumeMover
 from iarnet.errors import Conflict, NotFound
 from iarnet.models.app import Revision
 from iarnet.models.component import Component, EnvVar, HealthCheck, PlacementConstraints
@@ -17,10 +18,9 @@ from iarnet.models.provider import ProviderHealth, ProviderState
 from iarnet.models.resources import GIB, Capacity, Resources
 from iarnet.models.source import GitSource
 from iarnet.models.volume_helper import HELPER_IMAGE
+from iarnet.providers.builds.unavailable_builder import UnavailableImageBuilder
 from iarnet.providers.exec_result import collect_exec_result
 from iarnet.providers.peer.provider import PeerProvider
-from iarnet.volumes.lifecycle import VolumeHelpers
-from iarnet.volumes.moves import VolumeMover
 from tests.contract.peer_harness import create_peer_pair
 from tests.contract.provider_harness import PlainSecrets, docker_harness, eventually
 from tests.stores import new_store

@@ -12,7 +12,7 @@ from temporalio.client import Client, WorkflowHandle
 from temporalio.exceptions import ApplicationError, CancelledError
 
 from activities import errors as failures
-from activities.prepare.snapshot import load_app_snapshot
+from iarnet.apps.prepare.snapshot import load_app_snapshot
 from iarnet.errors import StoreUnavailable
 from iarnet.models.lease import Lease
 from iarnet.models.provider import ProviderState

@@ -8,10 +8,10 @@ import pytest
 from temporalio.client import Client
 
 from iarnet.errors import ProviderRefused
+from iarnet.federation.sharing.scoped_provider import MemberScope
 from iarnet.models.network import Member
 from iarnet.models.provider import ProviderState
 from iarnet.models.workload import TASK_APP
-from iarnet.sharing.scoped_provider import MemberScope
 from tests.contract.process_harness import process_harness
 from tests.workflows.owner_node import OwnerNode, build_spec, clock, open_owner
 

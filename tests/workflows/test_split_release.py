@@ -8,13 +8,13 @@ import pytest
 from temporalio import activity
 from temporalio.client import Client
 
-from iarnet.gateway.noop import NoopGateway
 from iarnet.models.activity_io import ProviderEventBatch
 from iarnet.models.component import PlacementConstraints
 from iarnet.models.provider import ProviderHealth, ProviderState
 from iarnet.models.traffic import AppNetwork
 from iarnet.models.workflow_io import ChangeRequest
 from iarnet.providers.memory.provider import MemoryProvider
+from iarnet.traffic.gateway.noop import NoopGateway
 from tests.contract.gateway_doubles import SingleItemRegistry
 from tests.integration.gateway_harness import eventually
 from tests.stores import new_store

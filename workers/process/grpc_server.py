@@ -19,8 +19,8 @@ import structlog
 from api.access import Authenticator
 from api.context import ApiContext
 from api.rate_limits import RateLimiter
-from iarnet.analysis_service.project_paths import ProjectPathResolver
-from iarnet.audit.log import AuditLog
+from iarnet.access.audit.log import AuditLog
+from iarnet.analysis.service.project_paths import ProjectPathResolver
 from iarnet.config.sections import SocketAddress, TlsSettings
 from iarnet.config.settings import Settings
 from iarnet.errors import InvalidConfig, PrerequisiteMissing

@@ -8,7 +8,7 @@ from typing import Literal
 from iarnet.config.kubernetes import KubernetesSettings
 from iarnet.config.settings import Settings
 from iarnet.errors import InvalidConfig, PrerequisiteMissing
-from iarnet.providers.base import LOCAL_PROVIDER_ID
+from iarnet.models.provider import LOCAL_PROVIDER_ID
 from iarnet.providers.kubernetes.credentials import ServiceAccount, find_service_account
 
 NodeMode = Literal["standalone", "k8s"]

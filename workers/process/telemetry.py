@@ -25,7 +25,7 @@ from temporalio.contrib.opentelemetry import TracingInterceptor
 from activities.options import WATCH_WORKFLOW_TYPES
 from iarnet.config.telemetry import TelemetrySettings
 from iarnet.errors import IarnetError
-from iarnet.observability import tracing
+from iarnet.runtime import tracing
 
 _EXPORT_INTERVAL_MS = 1000
 _FLUSH_TIMEOUT_S = 2.0
@@ -71,7 +71,7 @@ def _flush(provider: TracerProvider, exporter: SpanExporter) -> None:
 
 
 class _Tracer:
-    """Implements `iarnet.observability.tracing.Tracer`."""
+    """Implements `iarnet.runtime.tracing.Tracer`."""
 
     def __init__(self, tracer: trace.Tracer) -> None:
         self._tracer = tracer

@@ -6,9 +6,9 @@ from contextlib import suppress
 from pathlib import Path
 
 from iarnet.errors import Conflict
-from iarnet.gateway.envoy.process.local import take_over_envoy
-from iarnet.gateway.envoy.process.paths import EnvoyPaths, prepare_envoy_paths
 from iarnet.runtime.process_lookup import find_process_by_argument
+from iarnet.traffic.gateway.envoy.process.local import take_over_envoy
+from iarnet.traffic.gateway.envoy.process.paths import EnvoyPaths, prepare_envoy_paths
 from workers.temporal.embedded_server import stop_temporal_server
 
 WORK_DIR_PREFIX = ".node-backup-"

@@ -12,9 +12,9 @@ from subprocess import DEVNULL, PIPE
 from typing import Literal
 
 from iarnet.config.settings import Settings
-from iarnet.docker_engine.host_programs import find_host_engine, start_host_program
 from iarnet.errors import PrerequisiteMissing
 from iarnet.providers.docker.factory import default_docker_sockets
+from iarnet.providers.docker_engine.host_programs import find_host_engine, start_host_program
 from workers.temporal import launcher
 
 Isolation = Literal["namespace", "container", "loopback", "none"]

@@ -18,9 +18,9 @@ from temporalio.client import (
 from temporalio.service import RPCError, RPCStatusCode
 
 from activities.options import SHARED_TASK_QUEUE, WORKFLOW_TASK_TIMEOUT
-from iarnet.jobs.service import Job
 from iarnet.models.cron import list_calendars
 from iarnet.models.job import JOB_SCHEDULE_ID_PREFIX, SCHEDULED_JOB_WORKFLOW, ScheduledJobRequest
+from iarnet.tasks.jobs.service import Job
 
 _RPC_TIMEOUT = timedelta(seconds=10)
 # The node makes up for older ticks by itself, and one workflow handles all that are due.

@@ -2,12 +2,12 @@
 
 import asyncio
 
-from iarnet.alerts.delivery import NotificationDispatcher
-from iarnet.alerts.evaluator import AlertEvaluator
-from iarnet.alerts.samples import Observer
-from iarnet.alerts.sender import NotificationSender
 from iarnet.config.settings import Settings
 from iarnet.models.host import HostInfo, HostUsage
+from iarnet.monitoring.alerts.delivery import NotificationDispatcher
+from iarnet.monitoring.alerts.evaluator import AlertEvaluator
+from iarnet.monitoring.alerts.samples import Observer
+from iarnet.monitoring.alerts.sender import NotificationSender
 from iarnet.monitoring.host_monitor import HostMonitor
 from iarnet.secrets.base import SecretStore
 from iarnet.store.base import Clock, Store

@@ -4,10 +4,10 @@ from collections.abc import Mapping
 from functools import partial
 from pathlib import Path
 
-from iarnet.analysis_service.base import Analyzer, ManifestAnalyzer
-from iarnet.analysis_service.local import BuiltInAnalyzer
-from iarnet.analysis_service.one_off_analyzer import OneOffAnalyzer
-from iarnet.analysis_service.temp_dirs import TempDirectories
+from iarnet.analysis.service.base import Analyzer, ManifestAnalyzer
+from iarnet.analysis.service.local import BuiltInAnalyzer
+from iarnet.analysis.service.one_off_analyzer import OneOffAnalyzer
+from iarnet.analysis.service.temp_dirs import TempDirectories
 from iarnet.config.settings import Settings
 from iarnet.models.analysis import Analysis
 from iarnet.runtime.ssrf_guard import HostAllowlist
@@ -66,7 +66,7 @@ def create_analyzer(settings: Settings, sources: SourceStore) -> Analyzer:
     if not external.address:
         return built_in
     # Imported lazily: few nodes use an external analyzer.
-    from iarnet.analysis_service.grpc_client import ExternalAnalyzer
+    from iarnet.analysis.service.grpc_client import ExternalAnalyzer
 
     return ExternalAnalyzer(
         address=external.address,

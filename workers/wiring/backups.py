@@ -13,18 +13,18 @@ from activities.backups import BackupActivities
 from activities.open_runs import is_run_open
 from activities.restores import RestoreActivities
 from activities.startup.failure_logs import attach_failure_logs
-from iarnet.backups.janitor import BackupJanitor
-from iarnet.backups.restorer import Restorer
-from iarnet.backups.targets import BackupTargets
-from iarnet.backups.writer import BackupWriter
 from iarnet.config.settings import Settings
-from iarnet.firewall.controller import FirewallController
-from iarnet.managed.catalog import ResourceCatalog
+from iarnet.data.backups.janitor import BackupJanitor
+from iarnet.data.backups.restorer import Restorer
+from iarnet.data.backups.targets import BackupTargets
+from iarnet.data.backups.writer import BackupWriter
+from iarnet.data.resources.catalog import ResourceCatalog
+from iarnet.data.volumes.lifecycle import VolumeHelpers
 from iarnet.models.backup_schedule import build_nightly_schedule
 from iarnet.providers.base import Providers
 from iarnet.secrets.base import SecretStore
 from iarnet.store.base import Clock, Store
-from iarnet.volumes.lifecycle import VolumeHelpers
+from iarnet.traffic.firewall.controller import FirewallController
 from workers.temporal.backup_schedules import TemporalBackupSchedules
 
 _INTERVAL_S = 5.0

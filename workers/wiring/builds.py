@@ -2,23 +2,23 @@
 
 from functools import partial
 
-from iarnet.builds.docker import DockerBuilder
-from iarnet.builds.peer import PeerBuilder
-from iarnet.builds.pool import BuildEngine, BuilderPool
 from iarnet.config.settings import Settings
-from iarnet.docker_engine.client import EngineAddress
-from iarnet.docker_engine.registries import PullCheck
 from iarnet.errors import ImageUnavailable
+from iarnet.federation.sharing.scoped_provider import MemberScopes
 from iarnet.models.image import PeerBuildRequest
 from iarnet.models.provider import ProviderInfo
 from iarnet.network.base import PeerCalls, PeerMethods
 from iarnet.providers.base import ImageNamespace, Providers
+from iarnet.providers.builds.docker import DockerBuilder
+from iarnet.providers.builds.peer import PeerBuilder
+from iarnet.providers.builds.pool import BuildEngine, BuilderPool
 from iarnet.providers.docker.provider import DockerProvider
-from iarnet.registries.credentials import RegistryCredentials
-from iarnet.registries.pull_access import PullAccess
+from iarnet.providers.docker_engine.client import EngineAddress
+from iarnet.providers.docker_engine.registries import PullCheck
+from iarnet.providers.registries.credentials import RegistryCredentials
+from iarnet.providers.registries.pull_access import PullAccess
 from iarnet.runtime.ssrf_guard import HostAllowlist
 from iarnet.secrets.encrypted_store import EncryptedSecretStore
-from iarnet.sharing.scoped_provider import MemberScopes
 from iarnet.sources.base import SourceStore
 from iarnet.store.base import Clock, Store
 from workers.wiring.analysis import create_downloader
@@ -133,7 +133,7 @@ def register_build_methods(
     clock: Clock,
 ) -> None:
     """Answer other members' requests for builds, which are refused unless `sharing.builds` is on."""
-    from iarnet.sharing.builds import BorrowedBuilds
+    from iarnet.federation.sharing.builds import BorrowedBuilds
 
     builds = settings.builds
 

@@ -5,13 +5,13 @@ from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING, Generic, TypeVar
 
-from iarnet.certificates.base import CertificateIssuer, IssuedCertificate, PublishChallenge
 from iarnet.config.settings import Settings
 from iarnet.secrets.base import SecretStore
 from iarnet.store.base import Clock
+from iarnet.traffic.certificates.base import CertificateIssuer, IssuedCertificate, PublishChallenge
 
 if TYPE_CHECKING:
-    from iarnet.certificates.internal_ca import InternalCA
+    from iarnet.traffic.certificates.internal_ca import InternalCA
 
 T = TypeVar("T", bound=CertificateIssuer)
 
@@ -48,14 +48,14 @@ class CertificateIssuers:
 
 
 def _create_internal_ca(settings: Settings, secrets: SecretStore, clock: Clock) -> "InternalCA":
-    from iarnet.certificates.internal_ca import InternalCA
+    from iarnet.traffic.certificates.internal_ca import InternalCA
 
     names = settings.gateway.internal_ca_names
     return InternalCA(secrets, settings.node_name, clock, names)
 
 
 def _create_acme_issuer(settings: Settings, secrets: SecretStore, clock: Clock) -> CertificateIssuer:
-    from iarnet.certificates.acme_issuer import AcmeIssuer
+    from iarnet.traffic.certificates.acme_issuer import AcmeIssuer
 
     acme = settings.gateway.acme
     return AcmeIssuer(

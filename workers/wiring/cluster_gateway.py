@@ -9,10 +9,6 @@ from typing import TYPE_CHECKING
 
 from iarnet.config.settings import Settings
 from iarnet.errors import PrerequisiteMissing
-from iarnet.gateway.base import Gateway
-from iarnet.gateway.cluster import ClusterGateway
-from iarnet.gateway.envoy.process.local import find_envoy_binary
-from iarnet.gateway.mesh import GatewayMesh
 from iarnet.models.gateway_pod import select_forwarded_ports
 from iarnet.providers.base import ImageSource, Provider
 from iarnet.providers.docker.gateway_container import DEFAULT_BASE_IMAGE, name_gateway_image
@@ -23,13 +19,17 @@ from iarnet.providers.kubernetes.images import PodImage
 from iarnet.providers.kubernetes.provider import KubernetesProvider
 from iarnet.providers.kubernetes.pull_secrets import maintain_pull_secrets
 from iarnet.providers.kubernetes.traffic_manifests import Backend
-from iarnet.registries.credentials import RegistryCredentials
+from iarnet.providers.registries.credentials import RegistryCredentials
 from iarnet.secrets.base import SecretStore
 from iarnet.store.base import Store
+from iarnet.traffic.gateway.base import Gateway
+from iarnet.traffic.gateway.cluster import ClusterGateway
+from iarnet.traffic.gateway.envoy.process.local import find_envoy_binary
+from iarnet.traffic.gateway.mesh import GatewayMesh
 from workers.wiring.kubernetes import detect_envoy_architecture
 
 if TYPE_CHECKING:
-    from iarnet.gateway.tunnels.pods import PodTunnels
+    from iarnet.traffic.gateway.tunnels.pods import PodTunnels
 
 
 @asynccontextmanager
@@ -77,7 +77,7 @@ async def open_cluster_gateway(
 def _create_tunnels(
     provider_id: str, pods: ClusterGatewayPods, settings: Settings, mesh: GatewayMesh
 ) -> "PodTunnels":
-    from iarnet.gateway.tunnels.pods import PodTunnels
+    from iarnet.traffic.gateway.tunnels.pods import PodTunnels
 
     return PodTunnels(
         provider_id, pods, access_log=settings.gateway.access_log, is_revoked=lambda node_id: mesh.is_revoked(node_id)

@@ -9,11 +9,10 @@ from temporalio.client import Client
 from temporalio.service import RPCError, RPCStatusCode
 
 from activities.reconcile import start_reconciliation
-from iarnet.control.adoption import AdoptionService
-from iarnet.control.context import ControlContext
-from iarnet.control.exchange import RecordExchange
 from iarnet.errors import IarnetError, NotFound, ProviderUnavailable
-from iarnet.gateway.base import Gateways
+from iarnet.federation.adoption.adoption import AdoptionService
+from iarnet.federation.adoption.context import ControlContext
+from iarnet.federation.adoption.exchange import RecordExchange
 from iarnet.models.app import AppEvent
 from iarnet.models.control import ControlClaim
 from iarnet.models.deployment import DeploymentFailure, DeploymentProgress
@@ -26,6 +25,7 @@ from iarnet.providers.base import Providers
 from iarnet.providers.capabilities import require_host_ports
 from iarnet.secrets.base import SecretStore
 from iarnet.store.base import Clock, Store
+from iarnet.traffic.gateway.base import Gateways
 from workers.wiring.peer_providers import PeerProviderSupervisor
 from workers.wiring.sharing import NodeSharing
 

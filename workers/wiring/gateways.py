@@ -8,16 +8,16 @@ from typing import TYPE_CHECKING
 
 from iarnet.config.settings import Settings
 from iarnet.errors import GatewayRefused
-from iarnet.gateway.base import Gateway
-from iarnet.gateway.envoy.process.paths import EnvoyPaths, prepare_envoy_paths
-from iarnet.gateway.lazy import LazyGateway
-from iarnet.gateway.mesh import GatewayMesh
-from iarnet.gateway.noop import NoopGateway
-from iarnet.gateway.peer import PeerGateway
+from iarnet.models.provider import LOCAL_PROVIDER_ID
 from iarnet.network.base import PeerCalls
-from iarnet.providers.base import LOCAL_PROVIDER_ID
 from iarnet.secrets.base import SecretStore
 from iarnet.store.base import Store, TrafficRepository
+from iarnet.traffic.gateway.base import Gateway
+from iarnet.traffic.gateway.envoy.process.paths import EnvoyPaths, prepare_envoy_paths
+from iarnet.traffic.gateway.lazy import LazyGateway
+from iarnet.traffic.gateway.mesh import GatewayMesh
+from iarnet.traffic.gateway.noop import NoopGateway
+from iarnet.traffic.gateway.peer import PeerGateway
 from workers.process.node_mode import get_local_provider_id
 
 if TYPE_CHECKING:
@@ -129,7 +129,7 @@ async def _start_envoy(
 def _import_process_control() -> tuple[
     Callable[[EnvoyPaths], Awaitable[object]], Callable[[EnvoyPaths], Awaitable[None]]
 ]:
-    from iarnet.gateway.envoy.process import local
+    from iarnet.traffic.gateway.envoy.process import local
 
     return local.find_envoy, local.stop_envoy
 

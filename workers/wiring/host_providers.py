@@ -7,8 +7,8 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from iarnet.config.settings import Settings
-from iarnet.models.provider import ProviderInfo, ProviderType
-from iarnet.providers.base import LOCAL_PROCESS_ID, LOCAL_VM_ID, Provider, SecretReader
+from iarnet.models.provider import LOCAL_PROCESS_ID, LOCAL_VM_ID, ProviderInfo, ProviderType
+from iarnet.providers.base import Provider, SecretReader
 from iarnet.providers.docker.engine_info import parse_architecture
 from workers.process import node_mode
 from workers.wiring.analysis import create_downloader

@@ -6,7 +6,7 @@ import time
 import structlog
 from temporalio.client import Client
 
-from iarnet.jobs.service import JobService
+from iarnet.tasks.jobs.service import JobService
 from workers.temporal.job_schedules import TemporalJobSchedules
 
 _INTERVAL_S = 3.0

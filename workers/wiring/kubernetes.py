@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING
 
 from iarnet.config.kubernetes import KubernetesOptions
 from iarnet.config.settings import Settings
-from iarnet.models.provider import ProviderInfo, ProviderRegistration
-from iarnet.providers.base import LOCAL_CLUSTER_ID, Provider
+from iarnet.models.provider import LOCAL_CLUSTER_ID, ProviderInfo, ProviderRegistration
+from iarnet.providers.base import Provider
 from iarnet.providers.docker.engine_info import parse_architecture
 from iarnet.providers.kubernetes.credentials import ServiceAccount
 from iarnet.secrets.base import SecretStore

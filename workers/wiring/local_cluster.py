@@ -4,7 +4,8 @@ import time
 from dataclasses import dataclass
 
 from iarnet.errors import ProviderUnavailable
-from iarnet.providers.base import LOCAL_CLUSTER_ID, Provider, Providers
+from iarnet.models.provider import LOCAL_CLUSTER_ID
+from iarnet.providers.base import Provider, Providers
 from iarnet.providers.capabilities import check_provider_access
 from workers.wiring.kubernetes import NodeClusters
 

@@ -11,7 +11,6 @@ from temporalio.client import Client
 from temporalio.service import RPCError
 
 from iarnet.errors import IarnetError
-from iarnet.gateway.base import Gateway
 from iarnet.models.network import LIVE_STATUSES, NodeInfo, Peer
 from iarnet.models.provider import ProviderHealth, ProviderInfo, ProviderState
 from iarnet.models.sharing import join_remote_id
@@ -21,6 +20,7 @@ from iarnet.providers.base import SecretReader
 from iarnet.providers.peer.candidates import describe_adopted_provider, describe_peer_providers
 from iarnet.providers.registry import ProviderRegistry
 from iarnet.store.base import Clock, Store
+from iarnet.traffic.gateway.base import Gateway
 from workers.recovery.missing_workflows import end_provider_watch, ensure_provider_watch
 
 if TYPE_CHECKING:

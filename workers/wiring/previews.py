@@ -6,7 +6,7 @@ from temporalio.client import Client
 from temporalio.exceptions import WorkflowAlreadyStartedError
 
 from activities.options import SHARED_TASK_QUEUE, WORKFLOW_TASK_TIMEOUT
-from iarnet.environments.preview_controller import PreviewController
+from iarnet.apps.environments.preview_controller import PreviewController
 from iarnet.models.access import ACTOR_MEMO_KEY, SYSTEM_ACTOR
 from iarnet.models.workflow_io import ChangeRequest
 from iarnet.providers.base import Providers

@@ -12,7 +12,6 @@ import structlog
 from temporalio.client import Client
 from temporalio.service import RPCError
 
-from iarnet.builds.pool import BuildEngine, BuilderPool
 from iarnet.errors import (
     AlreadyExists,
     Conflict,
@@ -23,6 +22,7 @@ from iarnet.errors import (
     ProviderUnavailable,
 )
 from iarnet.models.provider import (
+    LOCAL_CLUSTER_ID,
     ProviderHealth,
     ProviderInfo,
     ProviderInspection,
@@ -34,7 +34,8 @@ from iarnet.models.sharing import is_borrowed
 from iarnet.models.workload import is_task_app
 from iarnet.monitoring.registry import ProviderMonitorRegistry
 from iarnet.planning.node_selection import is_provider_stale
-from iarnet.providers.base import LOCAL_CLUSTER_ID, Provider
+from iarnet.providers.base import Provider
+from iarnet.providers.builds.pool import BuildEngine, BuilderPool
 from iarnet.providers.capabilities import check_provider_access
 from iarnet.providers.registry import ProviderRegistry, local_provider_info, registered_provider_info
 from iarnet.runtime import fault_injection

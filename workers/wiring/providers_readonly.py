@@ -6,7 +6,7 @@ from collections.abc import Sequence
 import structlog
 
 from iarnet.errors import IarnetError
-from iarnet.providers.base import LOCAL_CLUSTER_ID
+from iarnet.models.provider import LOCAL_CLUSTER_ID
 from iarnet.providers.registry import ProviderRegistry
 from iarnet.store.base import Store
 from workers.wiring.local_cluster import LocalCluster

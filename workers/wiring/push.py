@@ -10,12 +10,12 @@ from temporalio.exceptions import WorkflowAlreadyStartedError
 from activities.newer_instances import is_newer_than_store
 from activities.open_runs import is_run_open
 from activities.options import SHARED_TASK_QUEUE, WORKFLOW_TASK_TIMEOUT
+from iarnet.apps.push.dispatcher import EventHandler, PushDispatcher
+from iarnet.apps.push.poller import PollHandler, RepositoryPoller
 from iarnet.errors import ChangeInProgress, Conflict
 from iarnet.models.access import ACTOR_MEMO_KEY
 from iarnet.models.workflow_io import ChangeRequest
 from iarnet.providers.base import Providers
-from iarnet.push.dispatcher import EventHandler, PushDispatcher
-from iarnet.push.poller import PollHandler, RepositoryPoller
 from iarnet.sources.base import SourceStore
 from iarnet.store.base import Clock, Store
 

@@ -7,10 +7,10 @@ from temporalio.common import WorkflowIDConflictPolicy
 
 from activities.options import SHARED_TASK_QUEUE, WORKFLOW_TASK_TIMEOUT
 from activities.watches import WatchActivities
+from iarnet.access.quotas.reclaimer import QuotaReclaimer
 from iarnet.models.access import ACTOR_MEMO_KEY, SYSTEM_ACTOR
 from iarnet.models.move import MOVE_WORKFLOW
 from iarnet.models.workflow_io import ChangeRequest
-from iarnet.quotas.reclaimer import QuotaReclaimer
 from iarnet.store.base import Clock, Store
 
 

@@ -1,8 +1,8 @@
 """Creation of a node's client of image registries."""
 
 from iarnet.config.settings import Settings
-from iarnet.registries.client import RegistryClient
-from iarnet.registries.credentials import RegistryCredentials
+from iarnet.providers.registries.client import RegistryClient
+from iarnet.providers.registries.credentials import RegistryCredentials
 from iarnet.runtime.ssrf_guard import HostAllowlist
 from iarnet.secrets.base import SecretStore
 

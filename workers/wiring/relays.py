@@ -13,7 +13,7 @@ from iarnet.models.tunnels import TunnelAddress, TunnelGateway
 from iarnet.network.base import PeerCalls, PeerMethods
 
 if TYPE_CHECKING:
-    from iarnet.gateway.tunnels.relays import Relays
+    from iarnet.traffic.gateway.tunnels.relays import Relays
     from workers.wiring.network import NetworkService
 
 _METHOD = "gateway.relay"
@@ -72,9 +72,9 @@ class NodeRelays:
         return self._relays
 
     def _import_relays(self) -> Callable[[], "Relays"]:
-        from iarnet.gateway.tunnels.identity import KEY_FILE
-        from iarnet.gateway.tunnels.relay_envoy import RelayEnvoy
-        from iarnet.gateway.tunnels.relays import RelayNetwork, Relays
+        from iarnet.traffic.gateway.tunnels.identity import KEY_FILE
+        from iarnet.traffic.gateway.tunnels.relay_envoy import RelayEnvoy
+        from iarnet.traffic.gateway.tunnels.relays import RelayNetwork, Relays
 
         config, key = self._settings.gateway, self._settings.data_dir / "gateway" / KEY_FILE
         network = RelayNetwork(self._list_members, self._call, self._is_excluded)

@@ -6,20 +6,20 @@ from pathlib import Path
 
 from iarnet.config.settings import Settings
 from iarnet.errors import IarnetError
-from iarnet.gateway.envoy.config import access_log
-from iarnet.gateway.envoy.config.virtual_hosts import IngressConfig
-from iarnet.gateway.envoy.domains import IngressDomainSync
-from iarnet.gateway.envoy.gateway import EnvoyGateway
-from iarnet.gateway.envoy.process import local
-from iarnet.gateway.envoy.process.admin import EnvoyAdminClient
-from iarnet.gateway.envoy.process.paths import prepare_envoy_paths
-from iarnet.gateway.envoy.process.remote import REMOTE_ACCESS_LOG, RemoteEnvoy
-from iarnet.gateway.envoy.xds.server import AdsServer
-from iarnet.gateway.mesh import GatewayMesh
-from iarnet.gateway.tunnels.sync import TunnelSync
 from iarnet.providers.docker.gateway_container import GatewayContainer
 from iarnet.secrets.base import SecretStore
 from iarnet.store.base import Store, TrafficRepository
+from iarnet.traffic.gateway.envoy.config import access_log
+from iarnet.traffic.gateway.envoy.config.virtual_hosts import IngressConfig
+from iarnet.traffic.gateway.envoy.domains import IngressDomainSync
+from iarnet.traffic.gateway.envoy.gateway import EnvoyGateway
+from iarnet.traffic.gateway.envoy.process import local
+from iarnet.traffic.gateway.envoy.process.admin import EnvoyAdminClient
+from iarnet.traffic.gateway.envoy.process.paths import prepare_envoy_paths
+from iarnet.traffic.gateway.envoy.process.remote import REMOTE_ACCESS_LOG, RemoteEnvoy
+from iarnet.traffic.gateway.envoy.xds.server import AdsServer
+from iarnet.traffic.gateway.mesh import GatewayMesh
+from iarnet.traffic.gateway.tunnels.sync import TunnelSync
 from workers.wiring.request_tracing import create_request_tracing
 from workers.wiring.tunnels import create_tunnel_host
 

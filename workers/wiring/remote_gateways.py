@@ -10,14 +10,14 @@ import structlog
 
 from iarnet.config.settings import Settings
 from iarnet.errors import IarnetError, SpecMismatch
-from iarnet.gateway.base import Gateway
-from iarnet.gateway.lazy import LazyGateway
-from iarnet.gateway.mesh import GatewayMesh
 from iarnet.providers.base import ImageSource, Provider
 from iarnet.providers.docker.gateway_container import DEFAULT_BASE_IMAGE, GatewayContainer, GatewayImage
 from iarnet.providers.docker.provider import DockerProvider
 from iarnet.secrets.base import SecretStore
 from iarnet.store.base import Store
+from iarnet.traffic.gateway.base import Gateway
+from iarnet.traffic.gateway.lazy import LazyGateway
+from iarnet.traffic.gateway.mesh import GatewayMesh
 
 DEFAULT_GATEWAY_IMAGE = GatewayImage(DEFAULT_BASE_IMAGE)
 """Envoy needs this image's C library, and the socket relay needs its Perl."""

@@ -1,7 +1,7 @@
 """Wiring of request tracing. Imported lazily, like the gateways that use it."""
 
 from iarnet.config.telemetry import TelemetrySettings
-from iarnet.gateway.envoy.config.request_tracing import RequestTracing
+from iarnet.traffic.gateway.envoy.config.request_tracing import RequestTracing
 
 
 def create_request_tracing(settings: TelemetrySettings) -> RequestTracing | None:

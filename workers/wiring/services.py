@@ -18,16 +18,16 @@ from iarnet.config.settings import Settings
 from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.models.service_registry import ServiceRegistration, ServiceSpec
 from iarnet.secrets.encrypted_store import load_or_create_encryption_key
-from iarnet.services.address_policy import AddressPolicy, AddressRules
-from iarnet.services.catalog import CatalogSite, ServiceCatalog
-from iarnet.services.controller import GatewayController
-from iarnet.services.registry import ServiceRegistry
 from iarnet.store.base import Clock, Store
+from iarnet.traffic.service_registry.address_policy import AddressPolicy, AddressRules
+from iarnet.traffic.service_registry.catalog import CatalogSite, ServiceCatalog
+from iarnet.traffic.service_registry.controller import GatewayController
+from iarnet.traffic.service_registry.registry import ServiceRegistry
 from workers.process.grpc_server import run_in_background
 from workers.process.node_mode import get_local_provider_id
 
 if TYPE_CHECKING:
-    from iarnet.services.gateway import ServiceGateway
+    from iarnet.traffic.service_registry.gateway import ServiceGateway
 
 _POSTGRESQL_PORT = 5432
 # The processes besides the node's own whose ports are no endpoints. In a container, Temporal shares its network.
@@ -103,8 +103,8 @@ def _list_own_ports(data_dir: Path, configured: Iterable[int]) -> set[int]:
 
 
 def _create_gateway(settings: Settings) -> "ServiceGateway":
-    from iarnet.services.envoy_config import DirectListener
-    from iarnet.services.gateway import ServiceGateway
+    from iarnet.traffic.service_registry.envoy_config import DirectListener
+    from iarnet.traffic.service_registry.gateway import ServiceGateway
 
     tls, (host, port) = settings.tls, settings.direct_call_address
     files = (tls.cert_file, tls.key_file) if tls.enabled and tls.cert_file and tls.key_file else None

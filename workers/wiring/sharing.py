@@ -4,13 +4,13 @@ from temporalio.client import Client
 
 from activities.leases import notify_lease_workflow
 from iarnet.config.settings import Settings
+from iarnet.federation.sharing.controllers import ControlTable
+from iarnet.federation.sharing.leases import LeaseService
+from iarnet.federation.sharing.partitions import Partitions
+from iarnet.federation.sharing.scoped_provider import MemberScopes
 from iarnet.models.sharing import ImagePolicy, PeerLease, SharingPolicy
 from iarnet.providers.base import Providers
 from iarnet.secrets.base import SecretStore
-from iarnet.sharing.controllers import ControlTable
-from iarnet.sharing.leases import LeaseService
-from iarnet.sharing.partitions import Partitions
-from iarnet.sharing.scoped_provider import MemberScopes
 from iarnet.store.base import Clock, Store
 
 

@@ -11,20 +11,20 @@ from activities.jobs import JobActivities
 from activities.tasks import TaskActivities, TemporalTaskWorkflows
 from iarnet.config.settings import Settings
 from iarnet.config.tasks import TaskSettings
-from iarnet.groups.base import GroupHost
-from iarnet.groups.service import GroupService
-from iarnet.jobs.service import JobService
+from iarnet.federation.groups.base import GroupHost
+from iarnet.federation.groups.service import GroupService
+from iarnet.federation.sharing.leases import LeaseService
 from iarnet.network.base import PeerCalls
 from iarnet.providers.base import ImageSource, Providers
 from iarnet.providers.peer.reservations import PeerReservations
 from iarnet.secrets.base import SecretStore
-from iarnet.sharing.leases import LeaseService
 from iarnet.store.base import Clock, Store
 from iarnet.tasks.base import TaskPolicy
 from iarnet.tasks.claim_controller import ClaimController
 from iarnet.tasks.dispatcher import TaskDispatcher
 from iarnet.tasks.janitor import TaskJanitor
 from iarnet.tasks.job_containers import PrepareStart
+from iarnet.tasks.jobs.service import JobService
 from iarnet.tasks.port_forwarder import ClaimPortForwarder
 from iarnet.tasks.runner import TaskRunner
 from iarnet.tasks.service import TaskService

@@ -6,12 +6,12 @@ from pathlib import Path
 
 from iarnet.config.network import parse_advertised_address
 from iarnet.config.settings import Settings
-from iarnet.gateway.base import GatewayRelays
-from iarnet.gateway.mesh import GatewayMesh
-from iarnet.gateway.tunnels.addresses import resolve_tunnel_addresses
-from iarnet.gateway.tunnels.sync import TunnelHost
 from iarnet.models.tunnels import TunnelAddress, TunnelGateway
 from iarnet.network.advertised_address import detect_host
+from iarnet.traffic.gateway.base import GatewayRelays
+from iarnet.traffic.gateway.mesh import GatewayMesh
+from iarnet.traffic.gateway.tunnels.addresses import resolve_tunnel_addresses
+from iarnet.traffic.gateway.tunnels.sync import TunnelHost
 
 
 def create_tunnel_host(

@@ -8,9 +8,9 @@ from temporalio.client import Client
 from temporalio.service import RPCError
 
 from activities.open_runs import is_run_open
+from iarnet.data.volumes.lifecycle import VolumeHelpers
+from iarnet.data.volumes.moves import VolumeMover
 from iarnet.errors import IarnetError
-from iarnet.volumes.lifecycle import VolumeHelpers
-from iarnet.volumes.moves import VolumeMover
 
 _INTERVAL_S = 10.0
 

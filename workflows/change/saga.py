@@ -31,6 +31,7 @@ from activities.planning import PlanningActivities
 from activities.rollouts import RolloutActivities
 from activities.sources import SourceActivities
 from activities.watches import WatchActivities
+from iarnet.data.resources.hints import adapt_failure
 from iarnet.errors import (
     IarnetError,
     InsufficientCapacity,
@@ -39,7 +40,6 @@ from iarnet.errors import (
     VolumeUnavailable,
     error_from_details,
 )
-from iarnet.managed.hints import adapt_failure
 from iarnet.models.activity_io import (
     BeginChangeInput,
     ChangeKind,

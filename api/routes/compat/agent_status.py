@@ -11,7 +11,7 @@ from api.routes.compat.nodes import CompatNodeResources, describe_node_resources
 from api.views.peers import list_nodes
 from iarnet.errors import Conflict
 from iarnet.models.devices import GPU
-from iarnet.placement.devices import mark_used
+from iarnet.scheduling.placement.devices import mark_used
 
 router = APIRouter(tags=["compat"])
 

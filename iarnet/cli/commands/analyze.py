@@ -8,7 +8,7 @@ from typing import Annotated, Any
 import typer
 
 from iarnet.analysis.json_output import analysis_to_json
-from iarnet.analysis_service.response_parser import parse_analysis
+from iarnet.analysis.service.response_parser import parse_analysis
 from iarnet.cli.arguments import CredentialOption, RefOption, SubdirOption, is_app_name
 from iarnet.cli.progress import follow_run
 from iarnet.cli.session import CliSession, get_session

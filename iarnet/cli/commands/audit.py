@@ -132,7 +132,7 @@ def _read_checkpoint(file: Path) -> "AuditCheckpoint":
 
 
 def _verify_file(file: Path, checkpoint: "AuditCheckpoint | None") -> "AuditVerification":
-    from iarnet.audit.chain import ChainVerifier
+    from iarnet.access.audit.chain import ChainVerifier
 
     verifier = ChainVerifier(None, checkpoint)
     try:

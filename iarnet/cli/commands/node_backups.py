@@ -15,8 +15,8 @@ from iarnet.errors import BackupError, InvalidInput, NotFound
 from iarnet.models.quantity import format_size
 
 if TYPE_CHECKING:
-    from iarnet.backups.node_backups import NodeBackup
-    from iarnet.backups.restic import ResticRepository
+    from iarnet.data.backups.node_backups import NodeBackup
+    from iarnet.data.backups.restic import ResticRepository
 
 _S3_CREDENTIALS = ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY")
 _S3_OPTIONS = ("AWS_SESSION_TOKEN", "AWS_DEFAULT_REGION")
@@ -71,7 +71,7 @@ def list_node_backups(ctx: typer.Context, repository: _RepositoryArgument, key_f
     """List the backups of nodes in a repository."""
     import asyncio
 
-    from iarnet.backups.node_backups import list_backups
+    from iarnet.data.backups.node_backups import list_backups
 
     session = get_session(ctx)
     with _create_work_dir(None) as work_dir:
@@ -95,7 +95,7 @@ def restore_node(
     """
     import asyncio
 
-    from iarnet.backups.node_archive import CONFIG_COPY
+    from iarnet.data.backups.node_archive import CONFIG_COPY
     from workers.process.data_directory import lock_data_directory
     from workers.recovery.restored_directory import require_empty_directory
 
@@ -121,8 +121,8 @@ def restore_node(
 async def _back_up(
     loaded: LoadedSettings, repository: "ResticRepository", *, init: bool, keep: int | None
 ) -> "tuple[NodeBackup, list[NodeBackup]]":
-    from iarnet.backups.node_archive import write_archive
-    from iarnet.backups.node_backups import expire_backups, upload_backup
+    from iarnet.data.backups.node_archive import write_archive
+    from iarnet.data.backups.node_backups import expire_backups, upload_backup
 
     file = repository.work_dir / "node.tar"
     manifest = await write_archive(loaded, file, _now)
@@ -135,8 +135,8 @@ async def _back_up(
 
 
 async def _restore(settings: Settings, repository: "ResticRepository", id: str) -> "tuple[NodeBackup, bool]":
-    from iarnet.backups.node_archive import read_manifest, restore_archive
-    from iarnet.backups.node_backups import download_backup, list_backups, select_backup
+    from iarnet.data.backups.node_archive import read_manifest, restore_archive
+    from iarnet.data.backups.node_backups import download_backup, list_backups, select_backup
     from workers.recovery.restored_directory import require_stopped_node, take_over_processes
 
     backup, file = select_backup(await list_backups(repository), id), repository.work_dir / "node.tar"
@@ -160,7 +160,7 @@ def load_local_settings(session: CliSession) -> LoadedSettings:
 def _describe_repository(
     session: CliSession, settings: Settings, location: str, key_file: Path, work_dir: Path
 ) -> "ResticRepository":
-    from iarnet.backups.restic import ResticRepository
+    from iarnet.data.backups.restic import ResticRepository
 
     if not (password := (session.cwd / key_file).read_text(errors="replace").strip()) or not password.isprintable():
         hint = "Write a long random password to it, such as the output of `openssl rand -hex 32`."

@@ -243,7 +243,7 @@ def remove_provider(ctx: typer.Context, provider: _ProviderArgument, yes: YesOpt
 
 def _row(document: dict[str, Any]) -> tuple[Any, ...]:
     from iarnet.models.provider import ProviderState
-    from iarnet.placement.capacity import free_resources
+    from iarnet.scheduling.placement.capacity import free_resources
 
     state = ProviderState.model_validate(document)
     info, reserved, free = state.info, state.reserved, free_resources(state)

@@ -19,7 +19,6 @@ from sqlalchemy import make_url
 from sqlalchemy.exc import SQLAlchemyError
 from sqlalchemy.ext.asyncio import create_async_engine
 
-from iarnet.backups.restic import INSTALL_HINT
 from iarnet.cli.doctor.docker import check_docker
 from iarnet.cli.doctor.kubernetes import check_cluster, check_mode
 from iarnet.cli.doctor.ports import check_ports
@@ -29,6 +28,7 @@ from iarnet.cli.doctor.temporal import check_temporal_isolation, check_workflows
 from iarnet.cli.doctor.virtual_machines import check_virtual_machines
 from iarnet.config.sections import parse_address
 from iarnet.config.sources import mask_secrets
+from iarnet.data.backups.restic import INSTALL_HINT
 from iarnet.errors import InvalidConfig, PrerequisiteMissing
 from iarnet.models.quantity import format_size
 from iarnet.models.resources import GIB, MIB
@@ -130,7 +130,7 @@ def _check_envoy(machine: DoctorCheckContext) -> Iterator[DoctorCheckResult]:
     """Check the Envoy binary, if the gateway is enabled."""
     if not machine.settings.gateway.enabled:
         return
-    from iarnet.gateway.envoy.process.local import find_envoy_binary
+    from iarnet.traffic.gateway.envoy.process.local import find_envoy_binary
 
     try:
         found = find_envoy_binary(machine.settings.gateway.binary)

@@ -7,7 +7,7 @@ from contextlib import aclosing
 from iarnet.cli.doctor.result import DoctorCheckContext, DoctorCheckResult
 from iarnet.config.kubernetes import KubernetesSettings
 from iarnet.errors import IarnetError
-from iarnet.providers.base import LOCAL_CLUSTER_ID
+from iarnet.models.provider import LOCAL_CLUSTER_ID
 from iarnet.providers.kubernetes.credentials import ServiceAccount
 from workers.process.node_mode import inspect_environment, resolve_node_mode, uses_local_docker
 

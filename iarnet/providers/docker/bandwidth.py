@@ -6,13 +6,13 @@ from weakref import WeakValueDictionary
 
 import structlog
 
-from iarnet.docker_engine.client import DockerEngineClient
 from iarnet.errors import IarnetError
 from iarnet.models.container import MAX_BANDWIDTH_BPS, MIN_BANDWIDTH_BPS
 from iarnet.providers.docker.container_spec import BANDWIDTH_LABEL, NAME_LABEL, OWNER_LABEL
 from iarnet.providers.docker.names import DockerNames, bridge_name
 from iarnet.providers.docker.netlink import NetlinkChange, NetlinkClient
 from iarnet.providers.docker.traffic_control import build_token_bucket
+from iarnet.providers.docker_engine.client import DockerEngineClient
 
 _INTERFACE = "eth0"
 _RETRY_INTERVAL_S = 5.0

@@ -10,15 +10,6 @@ from tempfile import TemporaryFile
 from typing import IO, Any
 from urllib.parse import urlsplit
 
-from iarnet.docker_engine.client import DockerEngineClient
-from iarnet.docker_engine.image_ownership import (
-    APP_LABEL,
-    BORROWED_IMAGE_PREFIX,
-    describe_engine_image,
-    find_image_access_problem,
-)
-from iarnet.docker_engine.raw_requests import send_engine_request
-from iarnet.docker_engine.registries import push_image, require_allowed_registry
 from iarnet.errors import (
     Conflict,
     IarnetError,
@@ -38,6 +29,15 @@ from iarnet.providers.docker.image_archive import DIGEST, LayeredImage
 from iarnet.providers.docker.image_removal import describe_stored_image
 from iarnet.providers.docker.image_transfer import load_archive, try_load_archive
 from iarnet.providers.docker.images import ImageFetcher
+from iarnet.providers.docker_engine.client import DockerEngineClient
+from iarnet.providers.docker_engine.image_ownership import (
+    APP_LABEL,
+    BORROWED_IMAGE_PREFIX,
+    describe_engine_image,
+    find_image_access_problem,
+)
+from iarnet.providers.docker_engine.raw_requests import send_engine_request
+from iarnet.providers.docker_engine.registries import push_image, require_allowed_registry
 from iarnet.runtime.ssrf_guard import HostAllowlist
 
 _REGISTRY_TIMEOUT_S = 30.0

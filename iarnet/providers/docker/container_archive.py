@@ -12,8 +12,8 @@ from typing import IO, Any
 
 import docker
 
-from iarnet.docker_engine.raw_requests import send_engine_request
 from iarnet.providers.docker.file_merge import DIRECTORY
+from iarnet.providers.docker_engine.raw_requests import send_engine_request
 
 ArchiveEntry = tuple[tarfile.TarInfo, IO[bytes] | None]
 

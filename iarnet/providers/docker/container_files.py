@@ -4,13 +4,13 @@ import io
 import posixpath
 import tarfile
 
-from iarnet.docker_engine.client import DockerEngineClient
 from iarnet.errors import ProviderRefused
 from iarnet.models.component import EnvVar
 from iarnet.models.container import ContainerFile
 from iarnet.models.instance import InstanceSpec
 from iarnet.providers.base import SecretReader
 from iarnet.providers.docker.container_spec import directories_needing_volumes
+from iarnet.providers.docker_engine.client import DockerEngineClient
 from iarnet.secrets.base import resolve_secret_references
 
 

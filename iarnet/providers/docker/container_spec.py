@@ -8,7 +8,6 @@ from typing import Any
 
 from pydantic import TypeAdapter, ValidationError
 
-from iarnet.docker_engine.image_ownership import BORROWED_IMAGE_PREFIX
 from iarnet.models.container import ContainerOptions, is_ipv4_address
 from iarnet.models.devices import DeviceGrant, DeviceGrants
 from iarnet.models.firewall import GATEWAY_HOST
@@ -16,6 +15,7 @@ from iarnet.models.instance import Instance, InstanceSpec, InstanceState, PortBi
 from iarnet.models.listen_address import select_listen_address
 from iarnet.providers.container_inputs import VolumeMount, normalize_path
 from iarnet.providers.docker.names import DockerNames, bridge_name
+from iarnet.providers.docker_engine.image_ownership import BORROWED_IMAGE_PREFIX
 
 OWNER_LABEL = "iarnet.owner"
 APP_LABEL = "iarnet.app"

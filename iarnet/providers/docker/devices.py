@@ -3,13 +3,13 @@
 from collections.abc import Sequence
 from typing import Any, NamedTuple
 
-from iarnet.docker_engine.client import DockerEngineClient
 from iarnet.errors import InsufficientCapacity, ProviderRefused
 from iarnet.models.devices import GPU, WHOLE_DEVICE_MILLIS, Device, DeviceGrant
 from iarnet.models.instance import Instance, InstanceSpec
 from iarnet.models.provider import ProviderCapabilities
 from iarnet.models.resources import Capacity
 from iarnet.providers.devices.inventory import DeviceInventory
+from iarnet.providers.docker_engine.client import DockerEngineClient
 
 _NVIDIA_RUNTIME = "nvidia"
 

@@ -4,8 +4,8 @@ from typing import Any
 
 import docker
 
-from iarnet.docker_engine.raw_requests import send_engine_request
 from iarnet.errors import ProviderError
+from iarnet.providers.docker_engine.raw_requests import send_engine_request
 
 
 def measure_container(client: docker.APIClient, container: dict[str, Any]) -> int:

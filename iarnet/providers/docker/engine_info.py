@@ -11,9 +11,6 @@ from typing import Any
 import docker
 import docker.errors
 
-from iarnet.docker_engine.client import DockerEngineClient
-from iarnet.docker_engine.connection import MIN_API_VERSION
-from iarnet.docker_engine.errors import unreachable_error
 from iarnet.errors import IarnetError
 from iarnet.models.provider import ProviderCapabilities, ProviderHealth
 from iarnet.providers.docker.devices import has_nvidia_runtime
@@ -21,6 +18,9 @@ from iarnet.providers.docker.gateway_container import GatewayImage
 from iarnet.providers.docker.host_network_interfaces import list_ipv4_interfaces
 from iarnet.providers.docker.network import ipam_gateway_address
 from iarnet.providers.docker.port_forwarding import can_forward_ports
+from iarnet.providers.docker_engine.client import DockerEngineClient
+from iarnet.providers.docker_engine.connection import MIN_API_VERSION
+from iarnet.providers.docker_engine.errors import unreachable_error
 
 _TIMEOUT_S = 10.0
 _BIND_SERVICE = 10

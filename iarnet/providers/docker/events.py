@@ -3,13 +3,13 @@
 from collections.abc import AsyncGenerator
 from typing import Any, Literal
 
-from iarnet.docker_engine.client import DockerEngineClient
 from iarnet.errors import ProviderUnavailable
 from iarnet.models.instance import Instance, InstanceState
 from iarnet.models.provider import ProviderEvent
 from iarnet.providers.docker.container_spec import OWNER_LABEL, instance_from_container, instance_from_labels
 from iarnet.providers.docker.inventory import is_instance_container
 from iarnet.providers.docker.names import DockerNames
+from iarnet.providers.docker_engine.client import DockerEngineClient
 
 _EventKind = Literal["started", "died", "removed", "oom", "unhealthy", "healthy"]
 

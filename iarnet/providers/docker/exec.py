@@ -3,9 +3,9 @@
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from iarnet.docker_engine.client import DockerEngineClient
 from iarnet.models.instance import OutputChunk
 from iarnet.providers.docker.exec_stream import STDOUT_STREAM_ID, ExecStream, open_exec_stream
+from iarnet.providers.docker_engine.client import DockerEngineClient
 
 COMMAND_NOT_FOUND_CODES = (126, 127)
 """Exit codes of a command that can't be executed or doesn't exist."""

@@ -9,8 +9,8 @@ import struct
 from collections.abc import Sequence
 from contextlib import suppress
 
-from iarnet.docker_engine.client import DockerEngineClient
-from iarnet.docker_engine.upgrades import open_upgraded_connection
+from iarnet.providers.docker_engine.client import DockerEngineClient
+from iarnet.providers.docker_engine.upgrades import open_upgraded_connection
 
 _HEADER = struct.Struct(">B3xL")
 STDOUT_STREAM_ID = 1

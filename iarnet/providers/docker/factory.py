@@ -6,17 +6,17 @@ from pathlib import Path
 from urllib.parse import urlsplit
 
 from iarnet.config.devices import DeviceSettings
-from iarnet.docker_engine.connection import DockerEngineConnection, TlsFiles
-from iarnet.docker_engine.registries import CredentialLookup, find_no_credential
-from iarnet.docker_engine.ssh import SshLogin, SshTunnel
 from iarnet.errors import InvalidInput
-from iarnet.models.provider import ProviderInfo, ProviderRegistration
+from iarnet.models.provider import LOCAL_PROVIDER_ID, ProviderInfo, ProviderRegistration
 from iarnet.models.scheduler import ProviderAttributes
-from iarnet.providers.base import LOCAL_PROVIDER_ID, SecretReader
+from iarnet.providers.base import SecretReader
 from iarnet.providers.devices.inventory import DeviceInventory
 from iarnet.providers.docker.gateway_container import DEFAULT_BASE_IMAGE, GatewayImage
 from iarnet.providers.docker.machine import MachineProvider
 from iarnet.providers.docker.provider import DockerProvider
+from iarnet.providers.docker_engine.connection import DockerEngineConnection, TlsFiles
+from iarnet.providers.docker_engine.registries import CredentialLookup, find_no_credential
+from iarnet.providers.docker_engine.ssh import SshLogin, SshTunnel
 from iarnet.runtime.ssrf_guard import NO_PRIVATE_HOSTS, HostAllowlist
 
 

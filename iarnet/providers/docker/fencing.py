@@ -1,8 +1,8 @@
 """Fencing by epoch: only the newest change of an application may modify its resources."""
 
-from iarnet.docker_engine.client import DockerEngineClient
 from iarnet.errors import StaleEpoch
 from iarnet.providers.docker.container_spec import APP_LABEL, EPOCH_LABEL, OWNER_LABEL
+from iarnet.providers.docker_engine.client import DockerEngineClient
 
 
 class EpochFence:

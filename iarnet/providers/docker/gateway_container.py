@@ -13,12 +13,12 @@ from io import BytesIO
 from pathlib import Path
 from typing import IO, Any
 
-from iarnet.docker_engine.client import DockerEngineClient, none_if_not_found
-from iarnet.docker_engine.raw_requests import send_engine_request
 from iarnet.errors import Conflict, ProviderError, SpecMismatch
 from iarnet.providers.docker.container_spec import OWNER_LABEL
 from iarnet.providers.docker.exec_stream import ExecStream, open_exec_stream
 from iarnet.providers.docker.images import ImageFetcher
+from iarnet.providers.docker_engine.client import DockerEngineClient, none_if_not_found
+from iarnet.providers.docker_engine.raw_requests import send_engine_request
 
 RUNTIME_DIRECTORY = "/run/iarnet"
 

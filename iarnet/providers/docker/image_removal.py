@@ -5,11 +5,11 @@ from contextlib import suppress
 from datetime import datetime
 from typing import Any
 
-from iarnet.docker_engine.client import DockerEngineClient
-from iarnet.docker_engine.image_ownership import BASE_LABEL, BUILDER_LABEL
 from iarnet.errors import Conflict, ImageUnavailable, NotFound
 from iarnet.models.image import is_locally_built
 from iarnet.models.retention import StoredImage
+from iarnet.providers.docker_engine.client import DockerEngineClient
+from iarnet.providers.docker_engine.image_ownership import BASE_LABEL, BUILDER_LABEL
 
 
 class ImageRemover:

@@ -15,11 +15,11 @@ from typing import IO, Any
 import docker
 from docker.utils.json_stream import json_stream
 
-from iarnet.docker_engine.client import DockerEngineClient
-from iarnet.docker_engine.raw_requests import send_engine_request
 from iarnet.errors import Conflict, ImageUnavailable, ProviderError, ProviderRefused, ProviderUnavailable
 from iarnet.providers.base import ImageSource
 from iarnet.providers.docker.image_archive import ImageArchive, LayeredImage
+from iarnet.providers.docker_engine.client import DockerEngineClient
+from iarnet.providers.docker_engine.raw_requests import send_engine_request
 
 
 async def transfer_image(engine: DockerEngineClient, image: str, source: ImageSource) -> None:

@@ -4,20 +4,20 @@ import asyncio
 import re
 from weakref import WeakValueDictionary
 
-from iarnet.docker_engine.client import DockerEngineClient
-from iarnet.docker_engine.registries import (
-    CredentialLookup,
-    find_no_credential,
-    is_access_denied,
-    pull_image,
-    require_allowed_registry,
-)
 from iarnet.errors import ImageUnavailable, NotFound, ProviderError, ProviderUnavailable
 from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.models.registry import parse_registry
 from iarnet.providers.base import ImageSource
 from iarnet.providers.capabilities import can_supply_image
 from iarnet.providers.docker.image_transfer import transfer_image
+from iarnet.providers.docker_engine.client import DockerEngineClient
+from iarnet.providers.docker_engine.registries import (
+    CredentialLookup,
+    find_no_credential,
+    is_access_denied,
+    pull_image,
+    require_allowed_registry,
+)
 from iarnet.runtime.ssrf_guard import HostAllowlist
 
 PULL_TIMEOUT_S = 120.0

@@ -5,7 +5,6 @@ import re
 from collections.abc import Collection, Mapping
 from typing import Any
 
-from iarnet.docker_engine.client import DockerEngineClient, none_if_not_found
 from iarnet.errors import Conflict, ProviderError, SpecMismatch
 from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.models.reconciliation import ManagedObject
@@ -25,6 +24,7 @@ from iarnet.providers.docker.container_spec import (
 from iarnet.providers.docker.gateway_container import GATEWAY_LABEL
 from iarnet.providers.docker.names import DockerNames
 from iarnet.providers.docker.volume_seeding import remove_volume
+from iarnet.providers.docker_engine.client import DockerEngineClient, none_if_not_found
 
 _INSTANCE_LABELS = {NAME_LABEL, APP_LABEL, COMPONENT_LABEL, REVISION_LABEL, REPLICA_LABEL, EPOCH_LABEL, SPEC_LABEL}
 """The labels that identify an instance. A container with missing or invalid labels is left alone."""

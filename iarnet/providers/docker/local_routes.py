@@ -7,9 +7,9 @@ import socket
 import struct
 from ipaddress import IPv4Network
 
-from iarnet.docker_engine.client import DockerEngineClient
 from iarnet.providers.docker.names import DockerNames
 from iarnet.providers.docker.netlink import NetlinkChange, NetlinkClient, NetlinkRequest, build_request
+from iarnet.providers.docker_engine.client import DockerEngineClient
 
 _RTM_NEWROUTE = 24
 _RT_TABLE_LOCAL, _RTPROT_STATIC, _RT_SCOPE_HOST, _RTN_LOCAL = 255, 4, 254, 2

@@ -8,9 +8,9 @@ from typing import Literal
 
 import requests
 
-from iarnet.docker_engine.client import DockerEngineClient
-from iarnet.docker_engine.raw_requests import open_engine_stream
 from iarnet.models.instance import LogLine, LogQuery
+from iarnet.providers.docker_engine.client import DockerEngineClient
+from iarnet.providers.docker_engine.raw_requests import open_engine_stream
 
 _Frame = tuple[Literal["stdout", "stderr"], bytes]
 

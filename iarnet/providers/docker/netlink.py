@@ -7,10 +7,10 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from iarnet.docker_engine.client import DockerEngineClient, none_if_not_found
 from iarnet.errors import ImageUnavailable, ProviderError
 from iarnet.providers.docker.container_spec import OWNER_LABEL
 from iarnet.providers.docker.images import ImageFetcher
+from iarnet.providers.docker_engine.client import DockerEngineClient, none_if_not_found
 
 _SCRIPT = Path(__file__).with_name("netlink.pl").read_text()
 _CONTAINER_TIMEOUT_S = 60

@@ -16,7 +16,6 @@ from typing import Any, NamedTuple
 import structlog
 from docker.types import IPAMConfig, IPAMPool
 
-from iarnet.docker_engine.client import DockerEngineClient, none_if_not_found
 from iarnet.errors import Conflict, InsufficientCapacity, ProviderError, SpecMismatch
 from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.models.traffic import AppNetwork
@@ -25,6 +24,7 @@ from iarnet.providers.docker.container_spec import APP_LABEL, OWNER_LABEL, PROJE
 from iarnet.providers.docker.host_network_interfaces import list_ipv4_interfaces
 from iarnet.providers.docker.local_routes import LocalRoutes
 from iarnet.providers.docker.names import DockerNames, bridge_name
+from iarnet.providers.docker_engine.client import DockerEngineClient, none_if_not_found
 
 _log = structlog.get_logger(__name__)
 

@@ -4,13 +4,13 @@ from typing import Any
 
 from docker.utils import parse_repository_tag
 
-from iarnet.docker_engine.client import DockerEngineClient
 from iarnet.errors import ImageUnavailable
 from iarnet.models.image_pin import ImagePin, name_image_by_digest
 from iarnet.providers.base import IdentifiedImageSource, ImageSource
 from iarnet.providers.capabilities import can_supply_image
 from iarnet.providers.docker.image_transfer import transfer_image
 from iarnet.providers.docker.images import ImageFetcher
+from iarnet.providers.docker_engine.client import DockerEngineClient
 from iarnet.runtime.ssrf_guard import HostAllowlist
 
 

@@ -4,11 +4,11 @@ import asyncio
 from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack, asynccontextmanager
 
-from iarnet.docker_engine.connection import DockerEngineConnection
 from iarnet.errors import Conflict, NotReady, ProviderRefused
 from iarnet.models.instance import Instance
 from iarnet.providers.base import ByteStream
 from iarnet.providers.docker.probe import create_ssh_dialer
+from iarnet.providers.docker_engine.connection import DockerEngineConnection
 from iarnet.providers.port_relay import SocketStream
 from iarnet.providers.probe import dial_tcp
 

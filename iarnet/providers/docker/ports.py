@@ -4,9 +4,9 @@ import asyncio
 import socket
 from typing import Any
 
-from iarnet.docker_engine.client import DockerEngineClient
 from iarnet.models.workload import is_task_app
 from iarnet.providers.docker.container_spec import APP_LABEL, COMPONENT_LABEL
+from iarnet.providers.docker_engine.client import DockerEngineClient
 
 _WILDCARD_ADDRESS = "0.0.0.0"
 _UNASSIGNED_ADDRESS = "192.0.2.1"  # https://www.rfc-editor.org/rfc/rfc5737

@@ -7,8 +7,6 @@ from contextlib import asynccontextmanager, suppress
 from ipaddress import IPv6Address, ip_address
 from pathlib import Path
 
-from iarnet.docker_engine.client import DockerEngineClient
-from iarnet.docker_engine.ssh import SshTunnel
 from iarnet.errors import Conflict, IarnetError, NotFound, ProviderUnavailable
 from iarnet.models.component import HealthCheck
 from iarnet.models.instance import Instance, ListeningSocket, ProbeResult
@@ -16,6 +14,8 @@ from iarnet.providers.base import SecretReader
 from iarnet.providers.docker.exec import COMMAND_NOT_FOUND_CODES, open_exec_session
 from iarnet.providers.docker.exec_stream import ExecStream
 from iarnet.providers.docker.gateway_container import GatewayContainer
+from iarnet.providers.docker_engine.client import DockerEngineClient
+from iarnet.providers.docker_engine.ssh import SshTunnel
 from iarnet.providers.exec_result import collect_exec_result
 from iarnet.providers.probe import Dialer, StreamPair, probe_port
 from iarnet.secrets.base import resolve_secret_references

@@ -8,11 +8,6 @@ from pathlib import Path
 from typing import IO, Any
 from weakref import WeakValueDictionary
 
-from iarnet.docker_engine.client import DockerEngineClient, none_if_not_found
-from iarnet.docker_engine.connection import DockerEngineConnection
-from iarnet.docker_engine.errors import is_container_start_failure, parse_conflicting_port
-from iarnet.docker_engine.image_ownership import find_image_access_problem
-from iarnet.docker_engine.registries import CredentialLookup, find_no_credential
 from iarnet.errors import (
     Conflict,
     IarnetError,
@@ -38,7 +33,6 @@ from iarnet.models.retention import StoredImage
 from iarnet.models.sharing import ImagePolicy
 from iarnet.models.traffic import AppNetwork
 from iarnet.models.volume_helper import is_volume_helper
-from iarnet.observability.tracing import trace_methods
 from iarnet.providers.base import ByteStream, ImageSource, SecretReader
 from iarnet.providers.container_inputs import rewrite_fixed_addresses
 from iarnet.providers.devices.inventory import DeviceInventory
@@ -82,10 +76,16 @@ from iarnet.providers.docker.probe import ContainerProber
 from iarnet.providers.docker.stop import ContainerStopper
 from iarnet.providers.docker.usage_sampler import UsageSampler
 from iarnet.providers.docker.volumes import DockerVolumes
+from iarnet.providers.docker_engine.client import DockerEngineClient, none_if_not_found
+from iarnet.providers.docker_engine.connection import DockerEngineConnection
+from iarnet.providers.docker_engine.errors import is_container_start_failure, parse_conflicting_port
+from iarnet.providers.docker_engine.image_ownership import find_image_access_problem
+from iarnet.providers.docker_engine.registries import CredentialLookup, find_no_credential
 from iarnet.providers.readiness import poll_until_ready
 from iarnet.providers.staged_inputs import StagedInputs
 from iarnet.runtime import fault_injection
 from iarnet.runtime.ssrf_guard import NO_PRIVATE_HOSTS, HostAllowlist
+from iarnet.runtime.tracing import trace_methods
 from iarnet.secrets.base import resolve_secret_references
 
 _THREADS_PER_START = 4

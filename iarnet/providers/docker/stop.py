@@ -7,9 +7,9 @@ from contextlib import suppress
 from datetime import datetime
 from typing import Any
 
-from iarnet.docker_engine.client import DockerEngineClient, none_if_not_found
 from iarnet.errors import Conflict
 from iarnet.models.container import DEFAULT_STOP_GRACE_PERIOD_S
+from iarnet.providers.docker_engine.client import DockerEngineClient, none_if_not_found
 
 _STARTUP_WINDOW_S = 1.0
 _SIGKILL_EXIT_CODE = 128 + 9

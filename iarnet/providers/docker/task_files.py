@@ -9,11 +9,11 @@ from typing import IO
 
 import docker
 
-from iarnet.docker_engine.raw_requests import open_engine_stream, send_engine_request
-from iarnet.docker_engine.stream import BlockingStream
 from iarnet.errors import InstanceFailed
 from iarnet.models.task_files import INPUT_DIR_VARIABLE, OUTPUT_DIR_VARIABLE
 from iarnet.providers.docker.container_archive import ArchiveEntry, ContainerArchive
+from iarnet.providers.docker_engine.raw_requests import open_engine_stream, send_engine_request
+from iarnet.providers.docker_engine.stream import BlockingStream
 
 _ROOT = "/iarnet"
 _INPUTS = f"{_ROOT}/inputs"

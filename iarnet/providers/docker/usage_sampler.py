@@ -7,8 +7,6 @@ from typing import Any
 import docker
 import psutil
 
-from iarnet.docker_engine.client import DockerEngineClient
-from iarnet.docker_engine.raw_requests import send_engine_request
 from iarnet.errors import Conflict, NotFound
 from iarnet.models.provider import UsageSample
 from iarnet.models.resources import Capacity, Resources
@@ -23,6 +21,8 @@ from iarnet.providers.docker.usage import (
     total_resources,
     used_memory_bytes,
 )
+from iarnet.providers.docker_engine.client import DockerEngineClient
+from iarnet.providers.docker_engine.raw_requests import send_engine_request
 
 _ContainerStats = tuple[dict[str, Any], dict[str, Any]]
 

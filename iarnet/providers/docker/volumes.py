@@ -8,7 +8,6 @@ from weakref import WeakValueDictionary
 
 import docker
 
-from iarnet.docker_engine.client import DockerEngineClient, none_if_not_found
 from iarnet.errors import Conflict, SpecMismatch, VolumeUnavailable
 from iarnet.models.component import SharedMount
 from iarnet.models.instance import InstanceSpec
@@ -18,6 +17,7 @@ from iarnet.providers.docker.container_spec import list_image_volume_paths, volu
 from iarnet.providers.docker.container_user import is_root
 from iarnet.providers.docker.names import DockerNames
 from iarnet.providers.docker.volume_seeding import SeedResult, remove_manifest, remove_volume, seed_volume
+from iarnet.providers.docker_engine.client import DockerEngineClient, none_if_not_found
 
 
 class DockerVolumes:

@@ -10,8 +10,6 @@ from dataclasses import dataclass, field
 from typing import Literal
 from weakref import WeakValueDictionary
 
-from iarnet.docker_engine.image_ownership import APP_LABEL
-from iarnet.docker_engine.registries import require_allowed_registry
 from iarnet.errors import (
     IarnetError,
     ImageUnavailable,
@@ -24,8 +22,10 @@ from iarnet.models.image import can_execute, is_image_name, is_locally_built
 from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.models.registry import REGISTRY_HINT, ImageDescription, parse_image_reference
 from iarnet.providers.base import ImagePublisher, ImageSource
-from iarnet.registries.client import RegistryClient
-from iarnet.registries.credentials import format_docker_config
+from iarnet.providers.docker_engine.image_ownership import APP_LABEL
+from iarnet.providers.docker_engine.registries import require_allowed_registry
+from iarnet.providers.registries.client import RegistryClient
+from iarnet.providers.registries.credentials import format_docker_config
 
 _BUILT_PREFIX = "iarnet-"
 # An application's name has no dot, so this is never the repository of its builds.

@@ -14,7 +14,7 @@ from iarnet.providers.kubernetes.cluster import Cluster
 from iarnet.providers.kubernetes.kinds import Object
 from iarnet.providers.kubernetes.names import CREDENTIAL_ANNOTATION
 from iarnet.providers.kubernetes.pod_data import PULL_SECRET_KEY
-from iarnet.registries.credentials import RegistryCredentials, format_docker_config
+from iarnet.providers.registries.credentials import RegistryCredentials, format_docker_config
 
 _INTERVAL_S = 10.0
 

@@ -38,10 +38,10 @@ from iarnet.models.reconciliation import ManagedObject
 from iarnet.models.resources import GIB, Capacity, Resources
 from iarnet.models.traffic import AppNetwork
 from iarnet.models.volume import build_volume_key
-from iarnet.observability.tracing import trace_methods
 from iarnet.providers.base import ImageSource
 from iarnet.providers.memory.exec import EchoExecSession
 from iarnet.providers.readiness import poll_until_ready
+from iarnet.runtime.tracing import trace_methods
 
 _DEFAULT_CAPACITY = Resources(cpu_millis=64_000, memory_bytes=256 * GIB, storage_bytes=1024 * GIB)
 _SIGKILL_EXIT_CODE = 137

@@ -7,10 +7,9 @@ from collections.abc import Callable, Collection, Sequence
 from datetime import datetime
 
 from iarnet.models.network import LIVE_STATUSES, AdvertisedProvider, Peer
-from iarnet.models.provider import ProviderHealth, ProviderInfo, ProviderState
+from iarnet.models.provider import LOCAL_PROVIDER_ID, ProviderHealth, ProviderInfo, ProviderState
 from iarnet.models.resources import Capacity, ProviderLimits, Resources
 from iarnet.models.sharing import join_remote_id
-from iarnet.providers.base import LOCAL_PROVIDER_ID
 
 _MAX_ID_LENGTH = 63
 _PROVIDER_ID = re.compile(r"[a-z0-9][a-z0-9-]{0,62}")

@@ -22,7 +22,6 @@ from iarnet.models.traffic import AppNetwork
 from iarnet.models.volume_helper import HELPER_COMPONENT, is_volume_helper
 from iarnet.models.workload import build_task_instance_name, is_task_app
 from iarnet.network.base import CALL_TIMEOUT_S, PeerCalls
-from iarnet.observability.tracing import trace_methods
 from iarnet.providers.base import ByteStream, ImageSource, SecretReader
 from iarnet.providers.peer import methods, task_files
 from iarnet.providers.peer.codec import decode_reply, invalid_reply_error
@@ -33,6 +32,7 @@ from iarnet.providers.peer.methods import Arguments, Feed, InstanceArguments, No
 from iarnet.providers.peer.port_forwarding import open_peer_connection
 from iarnet.providers.peer.secrets import list_secret_names, read_secrets
 from iarnet.providers.staged_inputs import StagedInputs
+from iarnet.runtime.tracing import trace_methods
 
 # Instances become part of workflow payloads.
 _MAX_INSTANCE_BYTES = 64 * 1024

@@ -9,10 +9,10 @@ from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable
 from contextlib import aclosing, asynccontextmanager
 from typing import IO
 
-from iarnet.archives import file_archive
 from iarnet.errors import InvalidInput, PayloadTooLarge, ProviderUnavailable
 from iarnet.models.instance import Instance
 from iarnet.network.base import CALL_TIMEOUT_S, MAX_MESSAGE_BYTES, PeerStream
+from iarnet.providers import file_archive
 from iarnet.providers.capabilities import require_task_files
 from iarnet.providers.peer.base import ProviderScope
 from iarnet.providers.peer.codec import encode_result

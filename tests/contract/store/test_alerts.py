@@ -6,10 +6,6 @@ from typing import Any
 
 import pytest
 
-from iarnet.alerts.delivery import MAX_ATTEMPTS, NotificationDispatcher, get_retry_time
-from iarnet.alerts.evaluator import AlertEvaluator
-from iarnet.alerts.samples import Observer
-from iarnet.alerts.sender import NotificationSender
 from iarnet.errors import DeliveryFailed, NotFound
 from iarnet.models.alert import Alert, Receiver, ReceiverRecord, Silence, receiver_secret_prefix
 from iarnet.models.alert_rule import AlertRule, EventCondition
@@ -18,6 +14,10 @@ from iarnet.models.domains import Certificate, Domain
 from iarnet.models.host import HostDisk, HostInfo, HostUsage
 from iarnet.models.network import NodeInfo, Peer
 from iarnet.models.usage import TrafficReading, Usage, UsageReport
+from iarnet.monitoring.alerts.delivery import MAX_ATTEMPTS, NotificationDispatcher, get_retry_time
+from iarnet.monitoring.alerts.evaluator import AlertEvaluator
+from iarnet.monitoring.alerts.samples import Observer
+from iarnet.monitoring.alerts.sender import NotificationSender
 from iarnet.store.sql import SqlStore
 from tests.contract.store.builders import COMMIT, GIT, NAME, ManualClock, instance, spec
 

@@ -10,9 +10,9 @@ from iarnet.models.devices import Device
 from iarnet.models.provider import ProviderState
 from iarnet.models.resources import MIB, Resources
 from iarnet.models.task import Task, TaskResources, TaskSpec
-from iarnet.placement.allocations import describe_lost_device
-from iarnet.planning import allocation_lifecycle as lifecycle
-from iarnet.planning.task_lifecycle import decide_attempt, end_attempt
+from iarnet.scheduling.queue import allocation_lifecycle as lifecycle
+from iarnet.scheduling.queue.allocations import describe_lost_device
+from iarnet.scheduling.queue.task_lifecycle import decide_attempt, end_attempt
 from iarnet.store.sql import SqlStore
 from iarnet.tasks.allocation_queue import end_overdue_requests, start_members
 from iarnet.tasks.allocations import AllocationService

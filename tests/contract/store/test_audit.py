@@ -7,8 +7,8 @@ from typing import Any
 import pytest
 from sqlalchemy import text
 
-from iarnet.audit.chain import compute_hash
-from iarnet.audit.log import INTENT_TIMEOUT, AuditLog
+from iarnet.access.audit.chain import compute_hash
+from iarnet.access.audit.log import INTENT_TIMEOUT, AuditLog
 from iarnet.errors import InsufficientCapacity
 from iarnet.models.app import AppEvent
 from iarnet.models.audit import INITIAL_HASH, AuditEntry, AuditFilter, AuditRecord

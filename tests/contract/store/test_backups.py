@@ -4,8 +4,8 @@ from datetime import timedelta
 
 import pytest
 
-from iarnet.backups.fence import list_incomplete, require_complete_volumes
-from iarnet.backups.records import finish_backup, finish_restore
+from iarnet.data.backups.fence import list_incomplete, require_complete_volumes
+from iarnet.data.backups.records import finish_backup, finish_restore
 from iarnet.errors import AlreadyExists, Conflict, NotFound
 from iarnet.models.activity_io import BeginChangeInput
 from iarnet.models.backup import Restore, VolumeLocation

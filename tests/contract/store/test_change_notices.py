@@ -8,7 +8,7 @@ import pytest
 from sqlalchemy import Connection, func, select, text
 
 from iarnet.errors import StoreUnavailable
-from iarnet.groups.records import create_record
+from iarnet.federation.groups.records import create_record
 from iarnet.models.app import AppEvent, AppOverrides
 from iarnet.models.change_notice import MAX_BATCH_SIZE, ChangeBatch
 from iarnet.models.deployment import DeploymentProgress

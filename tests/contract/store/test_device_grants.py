@@ -14,9 +14,9 @@ from iarnet.models.allocation import build_allocation_name
 from iarnet.models.devices import DeviceGrant, DeviceNeeds
 from iarnet.models.lease import Lease
 from iarnet.models.resources import Resources
-from iarnet.placement.capacity import add_reservation
-from iarnet.placement.devices import sum_granted_millis
-from iarnet.planning.task_lifecycle import decide_attempt, end_attempt, mark_running
+from iarnet.scheduling.placement.capacity import add_reservation
+from iarnet.scheduling.placement.devices import sum_granted_millis
+from iarnet.scheduling.queue.task_lifecycle import decide_attempt, end_attempt, mark_running
 from iarnet.store.factory import open_store
 from iarnet.store.sql import SqlStore
 from tests.contract.store.builders import ManualClock, lease

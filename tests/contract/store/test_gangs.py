@@ -6,7 +6,7 @@ from iarnet.errors import InsufficientCapacity
 from iarnet.models.preemption import Preemption
 from iarnet.models.task import Task, TaskOutcome
 from iarnet.models.task_queue import TaskAssignment
-from iarnet.planning.task_lifecycle import (
+from iarnet.scheduling.queue.task_lifecycle import (
     build_task_lease,
     decide_attempt,
     end_attempt,

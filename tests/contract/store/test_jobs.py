@@ -10,12 +10,12 @@ import pytest
 
 from iarnet.config.tasks import TaskSettings
 from iarnet.errors import ProviderRefused, RunOverlap
-from iarnet.jobs.service import MAX_BACKLOG, Job, JobService
 from iarnet.models.component import Component
 from iarnet.models.job import JobSchedule
 from iarnet.models.resources import GIB, MIB, Capacity, Resources
 from iarnet.models.task import Task
 from iarnet.store.sql import SqlStore
+from iarnet.tasks.jobs.service import MAX_BACKLOG, Job, JobService
 from iarnet.tasks.service import TaskService
 from tests.contract.store.builders import COMMIT, GIT, ManualClock, begin_input, provider_state, revision, spec
 from workers.wiring.tasks import create_task_policy

@@ -13,7 +13,7 @@ from iarnet.errors import InsufficientCapacity
 from iarnet.models.allocation import AllocationTerms, build_allocation_name
 from iarnet.models.resources import GIB, Resources
 from iarnet.models.task import TaskResources, TaskSpec
-from iarnet.planning.task_lifecycle import decide_attempt, end_attempt
+from iarnet.scheduling.queue.task_lifecycle import decide_attempt, end_attempt
 from iarnet.store.alembic_runner import run_migrations
 from iarnet.store.factory import open_database, open_store
 from iarnet.store.ledger import release_leases, reserve_leases

@@ -6,8 +6,8 @@ from typing import Any
 import pytest
 
 from iarnet.errors import PayloadTooLarge
-from iarnet.metering.reports import build_report
 from iarnet.models.cost import OwnerRecord, RecordPage, UsageFilter, to_milliseconds
+from iarnet.monitoring.metering.reports import build_report
 from iarnet.store import costs
 from iarnet.store.sql import SqlStore
 from tests.contract.store.builders import ManualClock

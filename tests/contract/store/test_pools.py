@@ -4,7 +4,7 @@ import pytest
 
 from iarnet.errors import AlreadyExists, Conflict, NotFound
 from iarnet.models.pool import Pool, PoolNode
-from iarnet.planning.task_lifecycle import request_stop
+from iarnet.scheduling.queue.task_lifecycle import request_stop
 from iarnet.store.sql import SqlStore
 from tests.unit.placement.test_task_queue import NOW, build_peer, build_spec, build_tasks
 

@@ -9,7 +9,7 @@ import pytest
 from iarnet.errors import InsufficientCapacity, NotFound
 from iarnet.models.resources import MIB
 from iarnet.models.task_files import FileSet, TaskFile, TaskInput, build_outputs_id
-from iarnet.planning.task_lifecycle import request_stop
+from iarnet.scheduling.queue.task_lifecycle import request_stop
 from iarnet.store.sql import SqlStore
 from tests.unit.placement.test_task_queue import NOW, build_spec, build_tasks
 

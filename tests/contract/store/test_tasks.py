@@ -7,7 +7,7 @@ import pytest
 
 from iarnet.errors import AlreadyExists, Conflict, InsufficientCapacity, NotFound
 from iarnet.models.task import Task, TaskLogLine, TaskOutcome
-from iarnet.planning.task_lifecycle import decide_attempt, end_attempt, request_stop
+from iarnet.scheduling.queue.task_lifecycle import decide_attempt, end_attempt, request_stop
 from iarnet.store.sql import SqlStore
 from tests.unit.placement.test_task_queue import NOW, build_provider, build_spec, build_tasks
 

@@ -7,10 +7,10 @@ from typing import Any
 import pytest
 
 from iarnet.errors import AlreadyExists, NotFound
-from iarnet.gateway.noop import NoopGateway
 from iarnet.models.app_traffic import AppTraffic
 from iarnet.models.traffic import Endpoint, Route, RouteBackend, Service
 from iarnet.store.sql import SqlStore
+from iarnet.traffic.gateway.noop import NoopGateway
 from tests.contract.store.builders import GIT
 
 

@@ -9,11 +9,11 @@ from unittest.mock import AsyncMock
 from temporalio.testing import ActivityEnvironment
 
 from activities.builds import MAX_BUILD_LOG_LINES, MAX_CONCURRENT_BUILDS, BuildActivities
-from iarnet.builds.base import ImageBuilder
 from iarnet.models.activity_io import OperationInput
 from iarnet.models.component import BuildSpec
 from iarnet.models.image import BuildRequest, BuildResult
 from iarnet.models.plan import Operation
+from iarnet.providers.builds.base import ImageBuilder
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from iarnet.store.events import BUILD_LOG_LINES
 

@@ -9,13 +9,12 @@ import pytest
 from temporalio.testing import ActivityEnvironment
 
 from activities.analysis import AnalysisActivities
-from activities.prepare.host_ports import HostPortAllocator
-from activities.prepare.revisions import RevisionResolver
 from activities.sources import SourceActivities
 from iarnet.analysis.engine import analyze
 from iarnet.analysis.overrides import apply_overrides
-from iarnet.analysis_service.local import BuiltInAnalyzer
-from iarnet.builds.unavailable_builder import UnavailableImageBuilder
+from iarnet.analysis.service.local import BuiltInAnalyzer
+from iarnet.apps.prepare.host_ports import HostPortAllocator
+from iarnet.apps.prepare.revisions import RevisionResolver
 from iarnet.errors import PortTaken
 from iarnet.models.activity_io import PrepareChangeInput
 from iarnet.models.component import Component, Port
@@ -23,6 +22,7 @@ from iarnet.models.deployment import Deployment
 from iarnet.models.source import GitSource
 from iarnet.models.workflow_io import AnalyzeRequest, ImportRequest
 from iarnet.models.workflow_io import ChangeRequest as Request
+from iarnet.providers.builds.unavailable_builder import UnavailableImageBuilder
 from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.providers.registry import ProviderRegistry
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore

@@ -12,9 +12,7 @@ from activities.errors import to_deployment_failure
 from activities.instance_recovery import RecoveryActivities
 from activities.instances import InstanceActivities
 from api.views.apps import AppView, build_app_view, load_app_records
-from iarnet.builds.unavailable_builder import UnavailableImageBuilder
 from iarnet.errors import IarnetError, InsufficientCapacity, InvalidComponent, StopUnconfirmed, VolumeUnavailable
-from iarnet.gateway.noop import NoopGateway
 from iarnet.models.activity_io import FinishChangeInput, OperationInput, RestartInput
 from iarnet.models.deployment import DeploymentProgress
 from iarnet.models.plan import Operation, Plan
@@ -22,8 +20,10 @@ from iarnet.models.provider import ProviderStatus
 from iarnet.models.traffic import Service
 from iarnet.models.workflow_io import ChangeRequest
 from iarnet.planning.port_handover import filter_in_dependency_order
+from iarnet.providers.builds.unavailable_builder import UnavailableImageBuilder
 from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.store.sql import SqlStore
+from iarnet.traffic.gateway.noop import NoopGateway
 from tests.e2e.busybox import application, worker
 from tests.stores import new_store
 from tests.unit.activities.test_planning import OWNER, PlanningHarness, clock

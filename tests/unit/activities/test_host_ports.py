@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from activities.prepare.host_ports import HostPortAllocator
+from iarnet.apps.prepare.host_ports import HostPortAllocator
 from iarnet.errors import PortTaken
 from iarnet.models.component import Component, Port
 from iarnet.models.source import GitSource

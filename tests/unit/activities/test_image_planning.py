@@ -7,15 +7,15 @@ from typing import Any
 import pytest
 
 from activities.planning import PlanningActivities
-from activities.prepare.host_ports import HostPortAllocator
-from activities.prepare.revisions import RevisionResolver
 from iarnet.analysis.engine import analyze
 from iarnet.analysis.overrides import apply_overrides
-from iarnet.analysis_service.local import BuiltInAnalyzer
-from iarnet.builds.pool import BuildEngine, BuilderPool
+from iarnet.analysis.service.local import BuiltInAnalyzer
+from iarnet.apps.prepare.host_ports import HostPortAllocator
+from iarnet.apps.prepare.revisions import RevisionResolver
 from iarnet.errors import InsufficientCapacity, PrerequisiteMissing
 from iarnet.models.plan import Plan
 from iarnet.models.workflow_io import ChangeRequest
+from iarnet.providers.builds.pool import BuildEngine, BuilderPool
 from tests.e2e.repository import repository
 from tests.stores import new_store
 from tests.unit.activities.test_failover import Cluster

@@ -8,9 +8,9 @@ from typing import Any
 
 import pytest
 
-from activities.prepare.host_ports import HostPortAllocator
-from activities.prepare.network_plan import NetworkingRequest, NetworkPlanner
-from activities.prepare.snapshot import AppStateSnapshot
+from iarnet.apps.prepare.host_ports import HostPortAllocator
+from iarnet.apps.prepare.network_plan import NetworkingRequest, NetworkPlanner
+from iarnet.apps.prepare.snapshot import AppStateSnapshot
 from iarnet.errors import ProviderRefused
 from iarnet.models.app import Revision
 from iarnet.models.component import Component, EnvVar, Port, Volume

@@ -13,17 +13,15 @@ from activities.analysis import AnalysisActivities
 from activities.deployments import DeploymentRecordActivities
 from activities.node_selection import multi_node_selector, standalone_node_selector
 from activities.planning import PlanningActivities
-from activities.prepare.host_ports import HostPortAllocator
-from activities.prepare.revisions import RevisionResolver
 from activities.sources import SourceActivities
 from activities.watches import WatchActivities
 from api.views.apps import build_app_view, load_app_records
 from iarnet.analysis.engine import analyze
 from iarnet.analysis.overrides import apply_overrides
-from iarnet.analysis_service.local import BuiltInAnalyzer
-from iarnet.builds.unavailable_builder import UnavailableImageBuilder
+from iarnet.analysis.service.local import BuiltInAnalyzer
+from iarnet.apps.prepare.host_ports import HostPortAllocator
+from iarnet.apps.prepare.revisions import RevisionResolver
 from iarnet.errors import InsufficientCapacity, InvalidInput, MissingVariable, PortTaken, ProviderUnavailable
-from iarnet.gateway.noop import NoopGateway
 from iarnet.models.activity_io import BeginChangeInput, FinishChangeInput, PrepareChangeInput
 from iarnet.models.app import AppOverrides, AppStatus
 from iarnet.models.deployment import ComponentProgress, DeploymentProgress, DeploymentStatus
@@ -38,11 +36,13 @@ from iarnet.models.workflow_io import AnalyzeRequest, ChangeRequest, ImportReque
 from iarnet.monitoring.provider_monitor import ProviderMonitor
 from iarnet.monitoring.registry import ProviderMonitorRegistry
 from iarnet.providers.base import Provider
+from iarnet.providers.builds.unavailable_builder import UnavailableImageBuilder
 from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.providers.registry import ProviderRegistry
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from iarnet.sources.git import GitSourceStore
 from iarnet.store.sql import SqlStore
+from iarnet.traffic.gateway.noop import NoopGateway
 from tests.e2e.busybox import application, render_manifest, server, worker
 from tests.e2e.repository import Repository
 from tests.stores import new_store

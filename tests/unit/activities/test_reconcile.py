@@ -11,9 +11,8 @@ from hypothesis import strategies as st
 from temporalio.testing import ActivityEnvironment
 
 from activities.reconcile import ReconcileActivities, has_deferred_drift_findings
-from iarnet.control.records import sign_record
 from iarnet.errors import Conflict, NotFound, ProviderUnavailable
-from iarnet.gateway.noop import NoopGateway
+from iarnet.federation.adoption.records import sign_record
 from iarnet.models.activity_io import BeginChangeInput
 from iarnet.models.component import Volume
 from iarnet.models.control import ControlEntry
@@ -29,6 +28,7 @@ from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.providers.registry import ProviderRegistry
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from iarnet.store.sql import SqlStore
+from iarnet.traffic.gateway.noop import NoopGateway
 from tests.control_records import build_claim
 from tests.network_credentials import InMemoryNetwork
 from tests.stores import new_store

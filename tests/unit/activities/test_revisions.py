@@ -3,7 +3,7 @@
 from dataclasses import replace
 from pathlib import Path
 
-from activities.prepare.revisions import TargetRevision
+from iarnet.apps.prepare.revisions import TargetRevision
 from iarnet.models.activity_io import PrepareChangeInput
 from iarnet.models.app import AppOverrides
 from iarnet.models.deployment import Deployment

@@ -9,10 +9,10 @@ import pytest
 from temporalio.testing import ActivityEnvironment
 
 from activities.sources import SourceActivities
-from iarnet.builds.unavailable_builder import UnavailableImageBuilder
 from iarnet.errors import RefNotFound, SourceError
 from iarnet.models.source import GitSource
 from iarnet.models.workflow_io import ImportAppResult, ImportRequest
+from iarnet.providers.builds.unavailable_builder import UnavailableImageBuilder
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from iarnet.sources.git import GitSourceStore
 from iarnet.store.sql import SqlStore

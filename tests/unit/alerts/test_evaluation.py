@@ -8,10 +8,6 @@ from typing import Any
 
 import pytest
 
-from iarnet.alerts.anomalies import DAY_S, HOUR_S, compute_baselines, is_anomalous
-from iarnet.alerts.delivery import select_group
-from iarnet.alerts.evaluation import Observation, Sample, evaluate_rules, plan_notifications
-from iarnet.alerts.rules import RuleSet
 from iarnet.models.alert import (
     AlertRecord,
     AlertTarget,
@@ -24,6 +20,10 @@ from iarnet.models.alert import (
 from iarnet.models.alert_rule import USAGE_METRICS, AlertRule, AnomalyCondition
 from iarnet.models.app import AppEvent
 from iarnet.models.usage import METRICS
+from iarnet.monitoring.alerts.anomalies import DAY_S, HOUR_S, compute_baselines, is_anomalous
+from iarnet.monitoring.alerts.delivery import select_group
+from iarnet.monitoring.alerts.evaluation import Observation, Sample, evaluate_rules, plan_notifications
+from iarnet.monitoring.alerts.rules import RuleSet
 
 START = datetime(2026, 3, 2, tzinfo=UTC)
 WEB = AlertTarget(project="a", app="shop", component="web")

@@ -5,10 +5,10 @@ from datetime import UTC, datetime
 import apprise
 import pytest
 
-from iarnet.alerts.receiver_urls import APPRISE_SCHEMES, check_address, check_receiver_url
-from iarnet.alerts.sender import NotificationSender
 from iarnet.errors import DeliveryFailed, InvalidUrl
 from iarnet.models.alert import Receiver
+from iarnet.monitoring.alerts.receiver_urls import APPRISE_SCHEMES, check_address, check_receiver_url
+from iarnet.monitoring.alerts.sender import NotificationSender
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from tests.alert_receivers import run_webhook
 

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from iarnet.analysis_service.project_paths import ProjectPathResolver
+from iarnet.analysis.service.project_paths import ProjectPathResolver
 from iarnet.errors import Forbidden, IarnetError, InvalidInput, NotFound, SourceTooLarge
 from iarnet.models.source import GitSource
 from iarnet.sources.git import GitSourceStore

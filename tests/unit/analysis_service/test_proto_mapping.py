@@ -12,7 +12,7 @@ from google.protobuf.descriptor import Descriptor
 from api.schemas.analysis import ANALYSIS_EXAMPLE, AnalysisDocument
 from iarnet.analysis.engine import analyze
 from iarnet.analysis.json_output import analysis_to_json
-from iarnet.analysis_service import proto_mapping, response_parser
+from iarnet.analysis.service import proto_mapping, response_parser
 from iarnet.errors import InvalidInput
 from iarnet.models.analysis import Analysis
 from iarnet.rpc.analysis_pb2 import CodeAnalysisResponse, Component, DAGEdge, ResourceRequirements

@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from iarnet.analysis_service import response_parser
+from iarnet.analysis.service import response_parser
 from iarnet.errors import InvalidInput
 
 WEB = {"id": "web", "name": "Web", "type": "web", "image": "nginx"}

@@ -6,10 +6,10 @@ import httpx
 import pytest
 
 from api.context import ApiContext
-from iarnet.alerts.evaluation import Observation, Sample, evaluate_rules
-from iarnet.alerts.rules import RuleSet
 from iarnet.models.alert import AlertTarget
 from iarnet.models.source import GitSource
+from iarnet.monitoring.alerts.evaluation import Observation, Sample, evaluate_rules
+from iarnet.monitoring.alerts.rules import RuleSet
 from tests.users import add_user, bearer
 
 EVENT = {"type": "event", "events": ["change.failed"]}

@@ -10,10 +10,10 @@ from prometheus_client.parser import text_string_to_metric_families
 
 from api.context import ApiContext
 from iarnet.errors import GatewayUnavailable
-from iarnet.gateway.noop import NoopGateway
 from iarnet.models.traffic import Endpoint, ServiceTraffic
 from iarnet.monitoring.availability_recorder import AvailabilityRecorder
 from iarnet.providers.memory.provider import MemoryProvider
+from iarnet.traffic.gateway.noop import NoopGateway
 from tests.contract.store.builders import ManualClock
 
 WEB, DB = "iarnet-shop-web-r2-0", "iarnet-shop-db-r2-0"

@@ -7,7 +7,7 @@ import httpx
 import pytest
 
 from api.context import ApiContext
-from iarnet.backups.targets import BackupTargets
+from iarnet.data.backups.targets import BackupTargets
 from iarnet.errors import InvalidUrl
 from iarnet.models.backup_target import BackupTarget
 from iarnet.models.source import GitSource

@@ -3,7 +3,7 @@
 import httpx
 
 from api.context import ApiContext
-from iarnet.bindings.validation import build_binding
+from iarnet.data.bindings.validation import build_binding
 from iarnet.models.managed_resource import ManagedResource
 from iarnet.models.resource_binding import BindRequest
 from tests.contract.store.test_firewall import build_rule

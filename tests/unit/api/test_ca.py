@@ -6,7 +6,7 @@ import httpx
 from fastapi import FastAPI
 
 from api.context import ApiContext
-from iarnet.certificates.internal_ca import InternalCA
+from iarnet.traffic.certificates.internal_ca import InternalCA
 from workers.node import utc_now
 
 

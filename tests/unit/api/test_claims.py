@@ -7,7 +7,7 @@ import httpx
 import pytest
 
 from api.context import ApiContext
-from iarnet.planning.task_lifecycle import mark_running
+from iarnet.scheduling.queue.task_lifecycle import mark_running
 
 pytestmark = pytest.mark.usefixtures("shop")
 

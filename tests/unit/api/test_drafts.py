@@ -7,7 +7,7 @@ import pytest
 import yaml
 
 from api.context import ApiContext
-from iarnet.analysis_service.base import analyzer_source_digest
+from iarnet.analysis.service.base import analyzer_source_digest
 from iarnet.models.analysis import Analysis
 from iarnet.models.app import AppOverrides
 from tests.unit.api.conftest import DB, EDGES, TREE, WEB

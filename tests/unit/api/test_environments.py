@@ -8,8 +8,8 @@ import pytest
 from fastapi import FastAPI
 
 from api.context import ApiContext
-from iarnet.environments.preview_controller import PreviewController
-from iarnet.environments.preview_domains import PreviewDomains
+from iarnet.apps.environments.preview_controller import PreviewController
+from iarnet.apps.environments.preview_domains import PreviewDomains
 from iarnet.errors import AlreadyExists
 from iarnet.models.app import Revision
 from iarnet.models.domains import Domain

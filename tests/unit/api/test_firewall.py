@@ -10,8 +10,8 @@ import pytest
 from api.context import ApiContext
 from api.routes import firewall
 from iarnet.errors import GatewayUnavailable
-from iarnet.firewall.controller import FirewallController
 from iarnet.models.traffic import Service
+from iarnet.traffic.firewall.controller import FirewallController
 from tests.unit.api.conftest import GIT
 from tests.unit.api.recording_gateway import RecordingGateway
 from tests.users import add_user, bearer

@@ -8,7 +8,7 @@ import pytest
 from fastapi import FastAPI
 
 from api.context import ApiContext
-from iarnet.groups.service import GroupService
+from iarnet.federation.groups.service import GroupService
 from iarnet.models.network import Peer
 from iarnet.network.base import NodeCredentials
 from iarnet.network.calls import NodePeerCalls

@@ -13,12 +13,12 @@ import pytest
 from api.access import create_authenticator
 from api.context import ApiContext
 from api.rpc.server import create_grpc_server
-from iarnet.managed.creation import build_deploy_request, build_resource, create_resource
-from iarnet.managed.monitor import ResourceMonitor
+from iarnet.data.resources.creation import build_deploy_request, build_resource, create_resource
+from iarnet.data.resources.monitor import ResourceMonitor
 from iarnet.models.resource_binding import ResourceBinding
 from iarnet.models.volume import VolumeRecord
-from iarnet.planning.allocation_lifecycle import get_terms, grant_allocation
 from iarnet.rpc import resources_pb2 as pb
+from iarnet.scheduling.queue.allocation_lifecycle import get_terms, grant_allocation
 from tests.unit.api.conftest import TOKEN
 from tests.users import add_user, bearer
 

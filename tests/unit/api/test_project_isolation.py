@@ -14,7 +14,7 @@ from api.context import ApiContext
 from iarnet.errors import Conflict
 from iarnet.models.access import LOCAL_ADMINISTRATOR, Principal, RoleBinding, build_principal
 from iarnet.models.provider import ProviderCapabilities, ProviderRegistration
-from iarnet.planning.task_lifecycle import list_task_secrets
+from iarnet.scheduling.queue.task_lifecycle import list_task_secrets
 from tests.unit.api.conftest import GIT
 
 V1 = "/api/v1"

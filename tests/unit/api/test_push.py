@@ -11,8 +11,8 @@ import pytest
 
 from api.context import ApiContext
 from api.routes.push import BODY_LIMITS, WEBHOOK_PATH
+from iarnet.apps.push.signatures import is_authentic
 from iarnet.models.source import GitSource
-from iarnet.push.signatures import is_authentic
 from tests.unit.api.conftest import GIT
 from tests.webhooks import DELETED, HOSTS, Webhook, build_pull_request, build_push, sign
 

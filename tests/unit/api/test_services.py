@@ -19,9 +19,9 @@ from iarnet.models.managed_resource import ManagedResource, ResourceHealth
 from iarnet.models.service_registry import Origin, ServiceId
 from iarnet.models.traffic import Endpoint, Service
 from iarnet.rpc import services_pb2 as pb
-from iarnet.services.address_policy import AddressPolicy, AddressRules
-from iarnet.services.catalog import CatalogSite, ServiceCatalog
-from iarnet.services.registry import ServiceRegistry
+from iarnet.traffic.service_registry.address_policy import AddressPolicy, AddressRules
+from iarnet.traffic.service_registry.catalog import CatalogSite, ServiceCatalog
+from iarnet.traffic.service_registry.registry import ServiceRegistry
 from tests.service_client import RegistryClient
 from tests.unit.api.conftest import TOKEN
 from tests.users import add_user, bearer

@@ -11,7 +11,7 @@ from fastapi import FastAPI
 from api.app import create_app
 from api.context import ApiContext
 from iarnet.models.task import TaskLogLine
-from iarnet.planning.task_lifecycle import decide_attempt, end_attempt, mark_running
+from iarnet.scheduling.queue.task_lifecycle import decide_attempt, end_attempt, mark_running
 from tests.task_service import add_task_service
 from tests.unit.api.test_permissions import authenticate, without
 

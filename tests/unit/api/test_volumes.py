@@ -5,7 +5,7 @@ from datetime import UTC, datetime
 import httpx
 
 from api.context import ApiContext
-from iarnet.control.records import sign_record
+from iarnet.federation.adoption.records import sign_record
 from iarnet.models.component import Volume
 from iarnet.models.control import ControlEntry
 from iarnet.models.instance import InstanceSpec

@@ -6,7 +6,7 @@ from typing import Any
 import httpx
 
 from api.context import ApiContext
-from iarnet.managed.creation import build_resource, create_resource
+from iarnet.data.resources.creation import build_resource, create_resource
 from iarnet.models.activity_io import BeginChangeInput
 from iarnet.models.analysis import Analysis, Evidence
 from iarnet.models.app import AppEvent, AppOverrides, Revision

@@ -8,10 +8,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from iarnet.archives.file_archive import read_index, write_archive
 from iarnet.cli.task_transfer import extract_files
 from iarnet.errors import InvalidInput, PayloadTooLarge
 from iarnet.models.task_files import FileLimits, is_safe_path
+from iarnet.providers.file_archive import read_index, write_archive
 from tests.archives import DIRECTORY, pack_files, unpack_files
 
 _LIMITS = FileLimits(max_bytes=1000, max_files=10)

@@ -2,7 +2,7 @@
 
 from datetime import timedelta
 
-from iarnet.backups.retention import select_expired
+from iarnet.data.backups.retention import select_expired
 from iarnet.models.backup import Backup
 from iarnet.models.backup_schedule import Retention, ScheduleSettings
 from tests.backups import MIDNIGHT, build_backup

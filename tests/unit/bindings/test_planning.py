@@ -7,13 +7,12 @@ import pytest
 
 from activities.analysis import AnalysisActivities
 from iarnet.analysis.engine import analyze
-from iarnet.analysis_service.local import BuiltInAnalyzer
-from iarnet.bindings.rotation import list_dependents
-from iarnet.bindings.validation import build_binding
+from iarnet.analysis.service.local import BuiltInAnalyzer
+from iarnet.data.bindings.rotation import list_dependents
+from iarnet.data.bindings.validation import build_binding
+from iarnet.data.resources.catalog import ResourceCatalog
+from iarnet.data.resources.creation import build_deploy_request, build_resource, create_resource
 from iarnet.errors import IarnetError, InsufficientCapacity, InvalidComponent, ProviderRefused
-from iarnet.firewall.client_providers import ClientProviders
-from iarnet.managed.catalog import ResourceCatalog
-from iarnet.managed.creation import build_deploy_request, build_resource, create_resource
 from iarnet.models.activity_io import BeginChangeInput, FinishChangeInput, PrepareChangeInput
 from iarnet.models.deployment import DeploymentProgress
 from iarnet.models.instance import InstanceSpec
@@ -24,6 +23,7 @@ from iarnet.models.source import GitSource
 from iarnet.models.traffic import Service
 from iarnet.models.workflow_io import AnalyzeRequest, ChangeRequest, ImportRequest
 from iarnet.planning.port_handover import filter_in_dependency_order
+from iarnet.traffic.firewall.client_providers import ClientProviders
 from tests.contract.store.test_firewall import build_rule
 from tests.e2e.busybox import application, worker
 from tests.unit.activities.test_failover import Cluster, cluster  # noqa: F401 - a fixture

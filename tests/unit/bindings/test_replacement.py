@@ -4,11 +4,11 @@ from datetime import UTC, datetime
 
 import pytest
 
-from iarnet.bindings.connections import describe_connection
-from iarnet.bindings.replacement import redirect_client
+from iarnet.data.bindings.connections import describe_connection
+from iarnet.data.bindings.replacement import redirect_client
+from iarnet.data.resources.catalog import ResourceCatalog
+from iarnet.data.resources.creation import build_resource
 from iarnet.errors import InvalidInput
-from iarnet.managed.catalog import ResourceCatalog
-from iarnet.managed.creation import build_resource
 from iarnet.models.component import Component, EnvVar
 from iarnet.models.managed_resource import ManagedResource
 from iarnet.models.resource_binding import BindingOptions, ResourceBinding

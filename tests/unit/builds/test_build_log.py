@@ -1,6 +1,6 @@
 from base64 import b64encode
 
-from iarnet.builds.build_log import LOG_TAIL_LINES, BuildLog
+from iarnet.providers.builds.build_log import LOG_TAIL_LINES, BuildLog
 from iarnet.rpc.buildkit_pb2 import Log, Status, Step
 
 

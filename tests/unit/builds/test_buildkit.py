@@ -8,8 +8,8 @@ from typing import Any
 
 import pytest
 
-from iarnet.builds import buildkit
-from iarnet.docker_engine.connection import DockerEngineConnection
+from iarnet.providers.builds import buildkit
+from iarnet.providers.docker_engine.connection import DockerEngineConnection
 
 MESSAGES = 5000
 

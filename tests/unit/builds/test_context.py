@@ -6,14 +6,14 @@ from pathlib import Path
 
 import pytest
 
-from iarnet.builds.context import (
+from iarnet.providers.builds.context import (
     CONTEXT_DOCKERFILE,
     dockerignore_exceptions_for_copy,
     git_stub_files,
     parse_dockerignore,
     write_build_context,
 )
-from iarnet.builds.dockerignore import DockerignoreMatcher
+from iarnet.providers.builds.dockerignore import DockerignoreMatcher
 
 
 def test_excludes_ignored_paths_at_any_depth() -> None:

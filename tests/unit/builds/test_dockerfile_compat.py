@@ -5,7 +5,8 @@ from typing import Any
 
 import pytest
 
-from iarnet.builds.dockerfile_compat import (
+from iarnet.errors import BuildFailed
+from iarnet.providers.builds.dockerfile_compat import (
     AdaptedDockerfile,
     DockerfileOptions,
     DockerfileStagePreamble,
@@ -15,8 +16,7 @@ from iarnet.builds.dockerfile_compat import (
     list_trigger_images,
     override_base_image,
 )
-from iarnet.builds.dockerfile_syntax import read_dockerfile
-from iarnet.errors import BuildFailed
+from iarnet.providers.builds.dockerfile_syntax import read_dockerfile
 from iarnet.sources.base import RemoteSource
 
 

@@ -5,8 +5,8 @@ from docker.utils.build import Pattern
 from hypothesis import given
 from hypothesis import strategies as st
 
-from iarnet.builds.context import parse_dockerignore
-from iarnet.builds.dockerignore import DockerignoreMatcher
+from iarnet.providers.builds.context import parse_dockerignore
+from iarnet.providers.builds.dockerignore import DockerignoreMatcher
 from tests.hypothesis_settings import search_settings
 
 

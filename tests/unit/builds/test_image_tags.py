@@ -2,8 +2,8 @@ import re
 
 import pytest
 
-from iarnet.builds.image_tags import image_name
 from iarnet.models.component import BuildSpec
+from iarnet.providers.builds.image_tags import image_name
 
 BUILD = BuildSpec(context="web", dockerfile="web/Dockerfile")
 

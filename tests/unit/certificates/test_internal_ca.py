@@ -8,11 +8,11 @@ from pathlib import Path
 
 import pytest
 
-from iarnet.certificates.base import IssuedCertificate
-from iarnet.certificates.internal_ca import INTERNAL_CA_SECRET, InternalCA
 from iarnet.errors import AuthorityRefused
 from iarnet.models.domains import AcmeChallenge
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
+from iarnet.traffic.certificates.base import IssuedCertificate
+from iarnet.traffic.certificates.internal_ca import INTERNAL_CA_SECRET, InternalCA
 from workers.node import utc_now
 
 NAMES = ("localhost", "example.org")
@@ -92,7 +92,9 @@ async def test_client_enforces_name_constraints(
     ca = make_ca(secrets, names=["LOCALHOST."])
     trusted = await ca.certificate()
     monkeypatch.setattr(ca, "_names", ["localhost", "example.com"])
-    monkeypatch.setattr("iarnet.certificates.internal_ca._permitted_domains", lambda _: ["localhost", "example.com"])
+    monkeypatch.setattr(
+        "iarnet.traffic.certificates.internal_ca._permitted_domains", lambda _: ["localhost", "example.com"]
+    )
     pair = await ca.issue("example.com", fail_on_challenge)
     with pytest.raises(ssl.SSLCertVerificationError, match="permitted subtree violation"):
         await handshake(tmp_path, pair, trusted, "example.com")

@@ -6,8 +6,8 @@ import pytest
 from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
 from cryptography.x509.oid import ExtendedKeyUsageOID
 
-from iarnet.certificates.validation import validate_certificate
 from iarnet.errors import InvalidCertificate
+from iarnet.traffic.certificates.validation import validate_certificate
 from tests.unit.certificates.factories import NOW, Key, ec_key, issuer, key_pem, leaf, pem
 
 HOST = "shop.example.org"

@@ -13,14 +13,14 @@ from envoy.extensions.filters.network.http_connection_manager.v3.http_connection
 )
 from google.protobuf.json_format import MessageToDict
 
-from iarnet.gateway.envoy.config.resources import (
+from iarnet.traffic.gateway.envoy.config.resources import (
     CLUSTER_TYPE,
     ENDPOINTS_TYPE,
     LISTENER_TYPE,
     ROUTES_TYPE,
     XdsResources,
 )
-from iarnet.gateway.envoy.process.local import find_envoy_binary
+from iarnet.traffic.gateway.envoy.process.local import find_envoy_binary
 
 
 class FileEnvoy:

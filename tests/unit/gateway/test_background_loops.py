@@ -13,14 +13,14 @@ import pytest
 from structlog.testing import capture_logs
 
 from iarnet.errors import StoreUnavailable
-from iarnet.gateway.envoy.config import access_log
-from iarnet.gateway.envoy.process import local
-from iarnet.gateway.envoy.process.admin import EnvoyAdminClient
-from iarnet.gateway.envoy.process.local import EnvoyProcess
-from iarnet.gateway.envoy.process.paths import EnvoyPaths, prepare_envoy_paths
-from iarnet.gateway.envoy.stats import sampler
-from iarnet.gateway.envoy.stats.sampler import TrafficSampler
 from iarnet.models.traffic import Service
+from iarnet.traffic.gateway.envoy.config import access_log
+from iarnet.traffic.gateway.envoy.process import local
+from iarnet.traffic.gateway.envoy.process.admin import EnvoyAdminClient
+from iarnet.traffic.gateway.envoy.process.local import EnvoyProcess
+from iarnet.traffic.gateway.envoy.process.paths import EnvoyPaths, prepare_envoy_paths
+from iarnet.traffic.gateway.envoy.stats import sampler
+from iarnet.traffic.gateway.envoy.stats.sampler import TrafficSampler
 
 TIMEOUT_S = 20.0
 

@@ -2,13 +2,13 @@
 
 import re
 
-from iarnet.gateway.envoy.stats.circuit_breakers import (
+from iarnet.models.component import CircuitBreakerLimits
+from iarnet.models.traffic import CircuitBreakerStatus
+from iarnet.traffic.gateway.envoy.stats.circuit_breakers import (
     breaker_stat_names,
     breaker_stats_regex,
     parse_circuit_breakers,
 )
-from iarnet.models.component import CircuitBreakerLimits
-from iarnet.models.traffic import CircuitBreakerStatus
 from tests.unit.gateway.backends import service
 
 API = service("api", 80, limits=CircuitBreakerLimits(requests=2))

@@ -6,10 +6,10 @@ from collections.abc import Sequence
 import pytest
 
 from iarnet.errors import GatewayUnavailable
-from iarnet.gateway.composite import CompositeGateway
-from iarnet.gateway.noop import NoopGateway
+from iarnet.models.provider import LOCAL_PROVIDER_ID
 from iarnet.models.traffic import Endpoint, EndpointLoad, Service
-from iarnet.providers.base import LOCAL_PROVIDER_ID
+from iarnet.traffic.gateway.composite import CompositeGateway
+from iarnet.traffic.gateway.noop import NoopGateway
 
 
 class StubTrafficRepository:

@@ -7,14 +7,14 @@ from envoy.config.route.v3.route_pb2 import RouteConfiguration
 from envoy.extensions.transport_sockets.tls.v3.secret_pb2 import Secret
 from envoy.service.discovery.v3.discovery_pb2 import DeltaDiscoveryRequest, DeltaDiscoveryResponse
 
-from iarnet.gateway.envoy.config.resources import (
+from iarnet.traffic.gateway.envoy.config.resources import (
     CLUSTER_TYPE,
     ENDPOINTS_TYPE,
     LISTENER_TYPE,
     ROUTES_TYPE,
     SECRET_TYPE,
 )
-from iarnet.gateway.envoy.xds.delta_stream import (
+from iarnet.traffic.gateway.envoy.xds.delta_stream import (
     DeltaXdsStream,
     SerializedResources,
     XdsRequestResult,

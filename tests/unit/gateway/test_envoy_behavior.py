@@ -9,8 +9,8 @@ import grpc
 import httpx
 import pytest
 
-from iarnet.gateway.envoy.config.resources import XdsResources, build_xds_resources
 from iarnet.models.traffic import Endpoint, Route, RouteBackend, Service
+from iarnet.traffic.gateway.envoy.config.resources import XdsResources, build_xds_resources
 from tests.unit.gateway.backends import Backends, HttpBackend, echo, endpoint, free_port, service
 from tests.unit.gateway.file_envoy import FileEnvoy
 

@@ -7,9 +7,9 @@ import pytest
 from envoy.extensions.health_check.event_sinks.file.v3.file_pb2 import HealthCheckEventFileSink
 from envoy.extensions.upstreams.http.v3.http_protocol_options_pb2 import HttpProtocolOptions
 
-from iarnet.gateway.envoy.config.health_checks import UNHEALTHY_INTERVAL_S, build_health_check
-from iarnet.gateway.envoy.config.resources import CLUSTER_TYPE, ENDPOINTS_TYPE, build_xds_resources
 from iarnet.models.component import HealthCheck
+from iarnet.traffic.gateway.envoy.config.health_checks import UNHEALTHY_INTERVAL_S, build_health_check
+from iarnet.traffic.gateway.envoy.config.resources import CLUSTER_TYPE, ENDPOINTS_TYPE, build_xds_resources
 from tests.unit.gateway.backends import endpoint, service
 
 HEALTH_LOG = Path("/gateway/health.log")

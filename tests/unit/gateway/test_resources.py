@@ -9,7 +9,9 @@ from envoy.extensions.filters.network.http_connection_manager.v3.http_connection
 )
 from xds.type.matcher.v3.ip_pb2 import IPMatcher
 
-from iarnet.gateway.envoy.config.resources import (
+from iarnet.models.component import OutlierDetection
+from iarnet.models.traffic import Endpoint, Route, RouteBackend, Service
+from iarnet.traffic.gateway.envoy.config.resources import (
     CLUSTER_TYPE,
     ENDPOINTS_TYPE,
     LISTENER_TYPE,
@@ -17,8 +19,6 @@ from iarnet.gateway.envoy.config.resources import (
     XdsResources,
     build_xds_resources,
 )
-from iarnet.models.component import OutlierDetection
-from iarnet.models.traffic import Endpoint, Route, RouteBackend, Service
 from tests.unit.gateway.backends import endpoint, service
 
 

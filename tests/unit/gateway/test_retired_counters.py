@@ -1,8 +1,8 @@
 """Statistics by revision, and totals that outlast a revision's cluster."""
 
-from iarnet.gateway.envoy.stats.parser import parse_traffic_counters, to_service_traffic
-from iarnet.gateway.envoy.stats.retired_counters import RetiredCounters
 from iarnet.models.traffic import Service, ServiceTraffic
+from iarnet.traffic.gateway.envoy.stats.parser import parse_traffic_counters, to_service_traffic
+from iarnet.traffic.gateway.envoy.stats.retired_counters import RetiredCounters
 
 WEB = Service(app="shop", component="web", port=80, provider_id="here", address="10.0.0.2", subnet="10.0.0.0/24")
 KEY = ("shop", "web", "")

@@ -6,12 +6,12 @@ import socket
 import httpx
 import pytest
 
-from iarnet.gateway.envoy.config.ingress_listeners import build_http_ingress
-from iarnet.gateway.envoy.config.resources import build_xds_resources
-from iarnet.gateway.envoy.config.virtual_hosts import AppXdsResources, IngressConfig, VirtualHostBuilder
 from iarnet.models.domains import AcmeChallenge, Domain
 from iarnet.models.firewall import ACCESS_PORTS, AppLink
 from iarnet.models.traffic import Route, RouteBackend
+from iarnet.traffic.gateway.envoy.config.ingress_listeners import build_http_ingress
+from iarnet.traffic.gateway.envoy.config.resources import build_xds_resources
+from iarnet.traffic.gateway.envoy.config.virtual_hosts import AppXdsResources, IngressConfig, VirtualHostBuilder
 from tests.unit.gateway.backends import Backends, echo, endpoint, free_port, service
 from tests.unit.gateway.file_envoy import FileEnvoy
 from tests.unit.gateway.test_envoy_behavior import WAIT_S, exchange

@@ -5,7 +5,8 @@ from collections import Counter
 
 import pytest
 
-from iarnet.gateway.envoy.stats.parser import (
+from iarnet.models.traffic import RecentTraffic
+from iarnet.traffic.gateway.envoy.stats.parser import (
     TrafficCounters,
     TrafficSampleWindow,
     parse_traffic_counters,
@@ -13,7 +14,6 @@ from iarnet.gateway.envoy.stats.parser import (
     traffic_stat_names,
     traffic_stats_regex,
 )
-from iarnet.models.traffic import RecentTraffic
 from tests.unit.gateway.backends import service
 
 API = ("shop", "api", "")

@@ -2,7 +2,7 @@
 
 import httpx
 
-from iarnet.gateway.envoy.config.resources import build_xds_resources
+from iarnet.traffic.gateway.envoy.config.resources import build_xds_resources
 from tests.unit.gateway.backends import Backends, endpoint, free_port, service
 from tests.unit.gateway.file_envoy import FileEnvoy
 

@@ -1,7 +1,7 @@
 """The gateway finds an endpoint's application at any moment."""
 
-from iarnet.gateway.traffic_config_state import EMPTY_TRAFFIC_CONFIG, TrafficConfigState
 from iarnet.models.traffic import Endpoint
+from iarnet.traffic.gateway.traffic_config_state import EMPTY_TRAFFIC_CONFIG, TrafficConfigState
 
 
 def test_instance_is_found_while_a_new_configuration_is_applied() -> None:

@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 from envoy.config.route.v3.route_components_pb2 import VirtualHost
 
-from iarnet.gateway.envoy.vhost_bisect import bisect_virtual_hosts
+from iarnet.traffic.gateway.envoy.vhost_bisect import bisect_virtual_hosts
 
 HOSTS = [VirtualHost(name=name, domains=[name]) for name in "abcdefgh"]
 

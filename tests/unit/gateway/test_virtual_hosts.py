@@ -2,10 +2,10 @@
 
 from typing import Any
 
-from iarnet.gateway.envoy.config.resources import build_xds_resources
-from iarnet.gateway.envoy.config.virtual_hosts import AppXdsResources, IngressConfig, VirtualHostBuilder
 from iarnet.models.domains import Domain
 from iarnet.models.traffic import Route, RouteBackend
+from iarnet.traffic.gateway.envoy.config.resources import build_xds_resources
+from iarnet.traffic.gateway.envoy.config.virtual_hosts import AppXdsResources, IngressConfig, VirtualHostBuilder
 from tests.unit.gateway.backends import endpoint, service
 
 HOST = "shop.example.org"

@@ -3,14 +3,14 @@
 from envoy.config.cluster.v3.cluster_pb2 import Cluster
 from envoy.service.discovery.v3.discovery_pb2 import DeltaDiscoveryRequest, DeltaDiscoveryResponse
 
-from iarnet.gateway.envoy.config.resources import CLUSTER_TYPE, LISTENER_TYPE
-from iarnet.gateway.envoy.xds.delta_stream import (
+from iarnet.traffic.gateway.envoy.config.resources import CLUSTER_TYPE, LISTENER_TYPE
+from iarnet.traffic.gateway.envoy.xds.delta_stream import (
     DeltaXdsStream,
     SerializedResources,
     XdsRequestResult,
     serialize_xds_resources,
 )
-from iarnet.gateway.envoy.xds.response_queue import XdsResponseQueue
+from iarnet.traffic.gateway.envoy.xds.response_queue import XdsResponseQueue
 
 APPS = ("blog", "shop")
 

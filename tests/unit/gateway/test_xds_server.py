@@ -10,8 +10,8 @@ from envoy.config.cluster.v3.cluster_pb2 import Cluster
 from envoy.service.discovery.v3.discovery_pb2 import DeltaDiscoveryRequest, DeltaDiscoveryResponse
 
 from iarnet.errors import GatewayUnavailable, PrerequisiteMissing
-from iarnet.gateway.envoy.config.resources import CLUSTER_TYPE, LISTENER_TYPE, XdsResources
-from iarnet.gateway.envoy.xds.server import AdsServer
+from iarnet.traffic.gateway.envoy.config.resources import CLUSTER_TYPE, LISTENER_TYPE, XdsResources
+from iarnet.traffic.gateway.envoy.xds.server import AdsServer
 
 
 def resources(name: str) -> XdsResources:

@@ -9,7 +9,7 @@ import pytest
 from chaos.gossip import credentials
 from chaos.gossip.history import run_history
 from chaos.gossip.world import Violation
-from iarnet.gossip.publisher import Publisher
+from iarnet.network.gossip.publisher import Publisher
 
 HISTORIES = 500
 GROUP = 10

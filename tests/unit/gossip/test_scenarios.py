@@ -9,12 +9,12 @@ from chaos.gossip.history import find_disagreement
 from chaos.gossip.world import Host, World
 from iarnet.config.gossip import GossipSettings
 from iarnet.errors import Unauthorized
-from iarnet.gossip import messages
-from iarnet.gossip.detector import suspicion_timeout_s
-from iarnet.gossip.messages import Claim, Offer, Stamp, Update
-from iarnet.gossip.overlay import MAX_SEEDS
 from iarnet.models.gossip import LAN, WAN, Preset
 from iarnet.models.network import AdvertisedProvider, NodeInfo
+from iarnet.network.gossip import messages
+from iarnet.network.gossip.detector import suspicion_timeout_s
+from iarnet.network.gossip.messages import Claim, Offer, Stamp, Update
+from iarnet.network.gossip.overlay import MAX_SEEDS
 from iarnet.network.gossip_codec import CLAIM_PURPOSE, Notary, encode_message
 from iarnet.network.gossip_peers import PeerView
 

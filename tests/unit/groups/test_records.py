@@ -6,7 +6,7 @@ from itertools import permutations
 import pytest
 
 from iarnet.errors import Conflict, Forbidden, Unauthorized
-from iarnet.groups import records
+from iarnet.federation.groups import records
 from iarnet.models.group import INVITATION_LIFETIME, MAX_COUNTER, GroupRecord, Seat
 from iarnet.network.membership.credentials import Credentials
 from tests.network_credentials import InMemoryNetwork

@@ -7,8 +7,8 @@ from iarnet.models.provider import ProviderHealth, ProviderInfo, ProviderState
 from iarnet.models.resources import GIB, Capacity, Resources
 from iarnet.models.task import Task, TaskSpec
 from iarnet.models.task_queue import QueueSnapshot
-from iarnet.placement.group_queue import get_queue_rank, order_heads, split_by_group
-from iarnet.placement.task_queue import plan_dispatch
+from iarnet.scheduling.queue.group_queue import get_queue_rank, order_heads, split_by_group
+from iarnet.scheduling.queue.task_queue import plan_dispatch
 from iarnet.tasks.group_turns import GroupTurns
 
 START = datetime(2026, 1, 1, tzinfo=UTC)

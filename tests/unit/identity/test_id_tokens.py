@@ -9,9 +9,9 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from jwt.algorithms import ECAlgorithm
 from pydantic import ValidationError
 
+from iarnet.access.identity.oidc_client import verify_id_token
 from iarnet.config.auth import OidcSettings
 from iarnet.errors import Unauthorized
-from iarnet.identity.oidc_client import verify_id_token
 
 SETTINGS = OidcSettings(issuer="https://login.example.com", client_id="iarnet")
 KEY, OTHER_KEY = (ec.generate_private_key(ec.SECP256R1()) for _ in range(2))

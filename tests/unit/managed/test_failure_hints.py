@@ -2,7 +2,7 @@
 
 import pytest
 
-from iarnet.managed.hints import adapt_failure
+from iarnet.data.resources.hints import adapt_failure
 from iarnet.models.deployment import DeploymentFailure
 
 AGAIN = "Fix the cause, then run `iarnet resources update main`, with --set for each setting that is to change."

@@ -4,8 +4,8 @@ from pathlib import Path
 
 import pytest
 
+from iarnet.data.resources.catalog import load_catalog
 from iarnet.errors import InvalidConfig
-from iarnet.managed.catalog import load_catalog
 
 
 def test_files_extend_built_in_and_earlier_types(tmp_path: Path) -> None:

@@ -6,13 +6,13 @@ import json
 import pytest
 from pydantic import BaseModel, create_model
 
-from iarnet.builds.image_tags import image_name
 from iarnet.models.component import BuildSpec, EnvVar, HealthCheck, Volume
 from iarnet.models.container import ContainerFile, ContainerOptions, Ulimit
 from iarnet.models.devices import DeviceNeeds
 from iarnet.models.hashing import HASH_VERSION, HASHED_FIELDS, compute_hash
 from iarnet.models.instance import InstanceSpec, PortBinding
 from iarnet.models.resources import Resources
+from iarnet.providers.builds.image_tags import image_name
 
 MODELS = (
     InstanceSpec,

@@ -9,7 +9,6 @@ from pathlib import Path
 import pytest
 
 from iarnet.errors import GatewayUnavailable
-from iarnet.gateway.noop import NoopGateway
 from iarnet.models.component import HealthCheck
 from iarnet.models.instance import Instance, InstanceSpec
 from iarnet.models.provider import ProviderEvent
@@ -17,6 +16,7 @@ from iarnet.models.source import GitSource
 from iarnet.monitoring.liveness import LivenessProber
 from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.store.sql import SqlStore
+from iarnet.traffic.gateway.noop import NoopGateway
 from tests.contract.provider_harness import MemoryHarness, instance_spec
 from tests.stores import new_store
 

@@ -4,7 +4,6 @@ from typing import Any
 
 import pytest
 
-from iarnet.gateway.noop import NoopGateway
 from iarnet.models.instance import Instance
 from iarnet.models.provider import ProviderEvent
 from iarnet.models.source import GitSource
@@ -17,6 +16,7 @@ from iarnet.monitoring.platform_restarts import (
 )
 from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.store.sql import SqlStore
+from iarnet.traffic.gateway.noop import NoopGateway
 from tests.contract.store.builders import instance, spec
 from tests.unit.monitoring.conftest import clock
 

@@ -8,7 +8,6 @@ from typing import Any, Literal
 import pytest
 
 from iarnet.errors import ProviderUnavailable, StoreUnavailable
-from iarnet.gateway.noop import NoopGateway
 from iarnet.models.activity_io import ProviderEventBatch
 from iarnet.models.instance import Instance
 from iarnet.models.provider import ProviderEvent, ProviderEventKind
@@ -18,6 +17,7 @@ from iarnet.monitoring.expected_events import EXPECTED_DEPLOY_EVENTS, EXPECTED_R
 from iarnet.monitoring.provider_monitor import ProviderMonitor, filter_unexpected_events, merge_event_batches
 from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.store.sql import SqlStore
+from iarnet.traffic.gateway.noop import NoopGateway
 from tests.contract.provider_harness import eventually
 from tests.contract.store.builders import spec
 from tests.unit.monitoring.conftest import clock

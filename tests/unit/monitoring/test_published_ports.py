@@ -5,8 +5,8 @@ from typing import Any
 
 from iarnet.models.component import Component, EnvVar, Port
 from iarnet.models.provider import ProviderInfo
-from iarnet.monitoring.published_ports import PublishedPort, PublishedPortChecker
 from iarnet.planning.public_urls import rewrite_public_urls
+from iarnet.traffic.published_ports import PublishedPort, PublishedPortChecker
 
 
 def publish(port: int, host_ip: str | None = None, **provider: Any) -> PublishedPort:

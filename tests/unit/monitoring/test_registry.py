@@ -10,7 +10,6 @@ from temporalio.testing import ActivityEnvironment
 
 from activities.watches import WatchActivities
 from iarnet.errors import NotFound
-from iarnet.gateway.noop import NoopGateway
 from iarnet.models.activity_io import FollowProviderInput, ProviderEventBatch
 from iarnet.models.resources import Resources
 from iarnet.monitoring.provider_monitor import ProviderMonitor
@@ -19,6 +18,7 @@ from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.providers.registry import ProviderRegistry
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from iarnet.store.sql import SqlStore
+from iarnet.traffic.gateway.noop import NoopGateway
 from tests.contract.store.builders import spec
 from tests.unit.monitoring.conftest import clock
 

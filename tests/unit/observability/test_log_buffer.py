@@ -4,8 +4,8 @@ import pytest
 import structlog
 
 from iarnet.config.sections import LoggingSettings
-from iarnet.observability.log_buffer import CAPACITIES, MAX_ENTRY_LENGTH, LogBuffer, LogFilter
-from iarnet.observability.logging import configure_logging
+from iarnet.monitoring.node_log.log_buffer import CAPACITIES, MAX_ENTRY_LENGTH, LogBuffer, LogFilter
+from iarnet.monitoring.node_log.logging import configure_logging
 
 
 def append(buffer, event, level="info", time="2026-01-31T12:00:00Z", **fields):

@@ -8,7 +8,7 @@ import pytest
 import structlog
 
 from iarnet.config.sections import LoggingSettings, LogRotationSettings
-from iarnet.observability import logging as node_logging
+from iarnet.monitoring.node_log import logging as node_logging
 
 
 @pytest.fixture(autouse=True)

@@ -8,12 +8,12 @@ from types import SimpleNamespace
 import pytest
 
 from iarnet.models.source import GitSource
-from iarnet.observability import tracing
+from iarnet.runtime import tracing
 
 
 @dataclass
 class RecordingTracer:
-    """Implements `iarnet.observability.tracing.Tracer`."""
+    """Implements `iarnet.runtime.tracing.Tracer`."""
 
     spans: list[tuple[str, dict[str, str]]] = field(default_factory=list)
 

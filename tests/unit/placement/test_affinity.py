@@ -10,8 +10,8 @@ from iarnet.models.component import PlacementConstraints
 from iarnet.models.placement import PlacementDemand
 from iarnet.models.scheduler import PlacementContext
 from iarnet.models.task_queue import QueueSnapshot
-from iarnet.placement.affinity import list_task_names, select_project_workloads
-from iarnet.placement.task_queue import plan_dispatch
+from iarnet.scheduling.placement.affinity import list_task_names, select_project_workloads
+from iarnet.scheduling.queue.task_queue import plan_dispatch
 from tests.unit.placement.test_policies import build_own, build_peer, choose, dispatch
 from tests.unit.placement.test_scheduler import demand, provider
 from tests.unit.placement.test_split_scheduler import linked, place, running

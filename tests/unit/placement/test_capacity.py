@@ -7,8 +7,8 @@ from hypothesis import strategies as st
 from iarnet.errors import InsufficientCapacity
 from iarnet.models.placement import PlacementDemand
 from iarnet.models.resources import Capacity, ProviderLimits, Resources
-from iarnet.placement.capacity import free_resources, limit_capacity
-from iarnet.placement.scheduler import place_components
+from iarnet.scheduling.placement.capacity import free_resources, limit_capacity
+from iarnet.scheduling.placement.scheduler import place_components
 from tests.unit.placement.test_scheduler import provider
 
 SIZES = st.integers(0, 100)

@@ -9,8 +9,8 @@ from iarnet.models.instance import Instance
 from iarnet.models.placement import PlacementDemand
 from iarnet.models.provider import ProviderState
 from iarnet.models.resources import GIB, Capacity, MachineCapacity, ProviderLimits, Resources
-from iarnet.placement.capacity import allocatable_resources, free_resources, limit_capacity
 from iarnet.planning.resource_demands import without_own_reservations
+from iarnet.scheduling.placement.capacity import allocatable_resources, free_resources, limit_capacity
 from tests.unit.placement.test_scheduler import demand
 from tests.unit.placement.test_split_scheduler import linked, place
 

@@ -1,7 +1,7 @@
 """Queued work waits for a cordoned provider, except in an allocation that is already there."""
 
-from iarnet.placement.allocations import find_member_obstacle
-from iarnet.placement.task_queue import require_possible_fit
+from iarnet.scheduling.queue.allocations import find_member_obstacle
+from iarnet.scheduling.queue.task_queue import require_possible_fit
 from tests.unit.placement.test_task_queue import build_provider, build_spec, build_tasks, list_providers, plan
 
 CORDONED = build_provider("cordoned", 100).model_copy(update={"is_cordoned": True})

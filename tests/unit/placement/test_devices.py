@@ -13,11 +13,11 @@ from iarnet.models.provider import ProviderState
 from iarnet.models.resources import GIB, MIB, ProviderLimits, Resources
 from iarnet.models.task import TaskResources, TaskSpec
 from iarnet.models.task_queue import ProviderRefusal
-from iarnet.placement.capacity import add_reservation, limit_capacity
-from iarnet.placement.devices import DeviceAllocator, release_instance_devices
-from iarnet.placement.filters import filter_by_resources
-from iarnet.placement.task_queue import require_possible_fit
-from iarnet.planning.task_lifecycle import begin_attempt
+from iarnet.scheduling.placement.capacity import add_reservation, limit_capacity
+from iarnet.scheduling.placement.devices import DeviceAllocator, release_instance_devices
+from iarnet.scheduling.placement.filters import filter_by_resources
+from iarnet.scheduling.queue.task_lifecycle import begin_attempt
+from iarnet.scheduling.queue.task_queue import require_possible_fit
 from tests.unit.placement.test_scheduler import provider
 from tests.unit.placement.test_task_queue import NOW, build_tasks, plan
 

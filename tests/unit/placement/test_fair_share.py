@@ -11,10 +11,10 @@ from iarnet.models.component import PlacementConstraints
 from iarnet.models.quota import Quota, QuotaAccount, QuotaAmounts
 from iarnet.models.resources import GIB, MIB, ProviderLimits, Resources
 from iarnet.models.task import Task, TaskResources, TaskSpec
-from iarnet.placement.capacity import limit_capacity
-from iarnet.placement.fair_share import select_turn_takers
-from iarnet.placement.task_queue import QueueDecision
-from iarnet.planning.task_lifecycle import begin_attempt
+from iarnet.scheduling.placement.capacity import limit_capacity
+from iarnet.scheduling.queue.fair_share import select_turn_takers
+from iarnet.scheduling.queue.task_lifecycle import begin_attempt
+from iarnet.scheduling.queue.task_queue import QueueDecision
 from tests.unit.placement.test_preemption import fill, list_victims
 from tests.unit.placement.test_scheduler import provider
 from tests.unit.placement.test_task_queue import NOW, build_peer, build_provider, build_spec, build_tasks, plan

@@ -11,7 +11,7 @@ from iarnet.models.placement import PlacementDemand
 from iarnet.models.provider import ProviderState
 from iarnet.models.resources import GIB, MIB, ProviderLimits, Resources
 from iarnet.models.scheduler import POLICY_NAMES, PlacementContext, PolicyName
-from iarnet.placement.placer import Booking, Placer, place
+from iarnet.scheduling.placement.placer import Booking, Placer, place
 from tests.unit.placement.test_policies import build_own, dispatch
 from tests.unit.placement.test_scheduler import demand
 from tests.unit.placement.test_task_queue import build_spec

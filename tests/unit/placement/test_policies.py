@@ -9,15 +9,14 @@ from pydantic import ValidationError
 from iarnet.errors import InsufficientCapacity, InvalidInput
 from iarnet.models.component import PlacementConstraints
 from iarnet.models.devices import Device, DeviceGrant
-from iarnet.models.provider import ProviderState
+from iarnet.models.provider import LOCAL_CLUSTER_ID, ProviderState
 from iarnet.models.resources import GIB, MIB, Resources
 from iarnet.models.scheduler import POLICY_NAMES, NodeLocation, PlacementContext, PolicyName, ProviderAttributes
 from iarnet.models.task import TaskResources, TaskSpec
 from iarnet.models.task_queue import QueueSnapshot
-from iarnet.placement.policies import PLACEMENT_POLICIES
-from iarnet.placement.scheduler import place_components
-from iarnet.placement.task_queue import plan_dispatch, require_possible_fit
-from iarnet.providers.base import LOCAL_CLUSTER_ID
+from iarnet.scheduling.placement.policies import PLACEMENT_POLICIES
+from iarnet.scheduling.placement.scheduler import place_components
+from iarnet.scheduling.queue.task_queue import plan_dispatch, require_possible_fit
 from tests.unit.placement.test_scheduler import demand, provider
 from tests.unit.placement.test_task_queue import build_spec, build_tasks
 

@@ -2,7 +2,7 @@
 
 from iarnet.models.provider import ProviderState
 from iarnet.models.resources import MIB
-from iarnet.placement.pools import sum_pool_capacity
+from iarnet.scheduling.placement.pools import sum_pool_capacity
 from tests.unit.placement.test_task_queue import build_provider, build_spec, build_tasks, plan
 
 

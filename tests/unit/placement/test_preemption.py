@@ -16,8 +16,8 @@ from iarnet.models.provider import ProviderState
 from iarnet.models.resources import MIB, Resources
 from iarnet.models.task import Task, TaskResources, TaskSpec
 from iarnet.models.task_queue import ProviderRefusal
-from iarnet.placement.task_queue import QueueDecision, require_possible_fit
-from iarnet.planning.task_lifecycle import begin_attempt, build_task_lease, mark_preempted
+from iarnet.scheduling.queue.task_lifecycle import begin_attempt, build_task_lease, mark_preempted
+from iarnet.scheduling.queue.task_queue import QueueDecision, require_possible_fit
 from tests.unit.placement.test_task_queue import NOW, build_peer, build_provider, build_spec, build_tasks, plan
 
 

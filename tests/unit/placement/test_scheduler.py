@@ -9,11 +9,10 @@ from hypothesis import strategies as st
 
 from iarnet.errors import InsufficientCapacity
 from iarnet.models.placement import PlacementDemand
-from iarnet.models.provider import ProviderHealth, ProviderInfo, ProviderState
+from iarnet.models.provider import LOCAL_CLUSTER_ID, LOCAL_PROVIDER_ID, ProviderHealth, ProviderInfo, ProviderState
 from iarnet.models.resources import GIB, MIB, Capacity, Resources
-from iarnet.placement.capacity import free_resources
-from iarnet.placement.scheduler import place_components
-from iarnet.providers.base import LOCAL_CLUSTER_ID, LOCAL_PROVIDER_ID
+from iarnet.scheduling.placement.capacity import free_resources
+from iarnet.scheduling.placement.scheduler import place_components
 
 
 def provider(name: str, memory: int = GIB, **more: object) -> ProviderState:

@@ -12,8 +12,8 @@ from iarnet.models.component import PlacementConstraints
 from iarnet.models.placement import PlacementDemand
 from iarnet.models.provider import ProviderCapabilities, ProviderState
 from iarnet.models.resources import GIB, MIB, Resources
-from iarnet.placement.provider_ranks import MAX_EXPLAINED_PROVIDERS
-from iarnet.placement.scheduler import place_components
+from iarnet.scheduling.placement.provider_ranks import MAX_EXPLAINED_PROVIDERS
+from iarnet.scheduling.placement.scheduler import place_components
 from tests.unit.placement.test_scheduler import demand, provider
 
 SPREAD = PlacementConstraints(spread=True)

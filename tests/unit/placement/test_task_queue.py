@@ -13,10 +13,10 @@ from iarnet.models.provider import ProviderCapabilities, ProviderState
 from iarnet.models.resources import MIB, ProviderLimits, Resources
 from iarnet.models.task import Task, TaskResources, TaskSpec
 from iarnet.models.task_queue import ProviderRefusal, QueueSnapshot
-from iarnet.placement.capacity import limit_capacity
-from iarnet.placement.task_queue import QueueDecision, plan_dispatch, require_possible_fit
-from iarnet.planning.task_graph import expand_submission
-from iarnet.planning.task_lifecycle import begin_attempt, build_task_lease
+from iarnet.scheduling.placement.capacity import limit_capacity
+from iarnet.scheduling.queue.task_graph import expand_submission
+from iarnet.scheduling.queue.task_lifecycle import begin_attempt, build_task_lease
+from iarnet.scheduling.queue.task_queue import QueueDecision, plan_dispatch, require_possible_fit
 from tests.unit.placement.test_scheduler import provider
 
 NOW = datetime(2026, 1, 1, tzinfo=UTC)

@@ -9,8 +9,8 @@ from iarnet.models.claim import ClaimSpec, ClaimStatus
 from iarnet.models.devices import Device, DeviceGrant
 from iarnet.models.task import Task, TaskError, TaskOutcome, TaskSpec
 from iarnet.models.usage import InstanceReading, Usage, UsageReport
-from iarnet.planning import claim_lifecycle as claims
-from iarnet.planning.task_lifecycle import begin_attempt, decide_attempt, mark_running, request_stop
+from iarnet.scheduling.queue import claim_lifecycle as claims
+from iarnet.scheduling.queue.task_lifecycle import begin_attempt, decide_attempt, mark_running, request_stop
 
 NOW = datetime(2026, 1, 1, tzinfo=UTC)
 EXITED = TaskError(code="InstanceExited", message="The task exited with code 1.")

@@ -8,6 +8,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 from pydantic import TypeAdapter
 
+from iarnet.apps.environments.addresses import plan_preview_domains, without_fixed_host_ports
+from iarnet.apps.environments.promoted_revision import keep_promoted_images, promote_images
 from iarnet.errors import Conflict, InvalidInput
 from iarnet.models.app import AppOverrides, Promotion, Revision
 from iarnet.models.base import AppName
@@ -16,10 +18,8 @@ from iarnet.models.environment import Environment, Preview, PreviewSource, deriv
 from iarnet.models.image_pin import ImagePin
 from iarnet.models.workflow_io import ChangeRequest
 from iarnet.planning.desired_state import build_instance_specs, published_ports
-from iarnet.planning.environment_addresses import plan_preview_domains, without_fixed_host_ports
 from iarnet.planning.inheritance import inherit_overrides, remove_unmatched_overrides
 from iarnet.planning.override_merge import merge_overrides, with_pending_overrides
-from iarnet.planning.promotion import keep_promoted_images, promote_images
 from iarnet.planning.retry_request import build_retry_request
 
 NOW = datetime(2026, 1, 1, tzinfo=UTC)

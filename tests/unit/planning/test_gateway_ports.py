@@ -5,7 +5,6 @@ from collections.abc import Sequence
 from hypothesis import given
 from hypothesis import strategies as st
 
-from iarnet.gateway.envoy.config.listeners import listener_addresses
 from iarnet.models.component import CircuitBreakerLimits, Component, HealthCheck, OutlierDetection, Port
 from iarnet.models.instance import InstanceSpec
 from iarnet.models.plan import Operation
@@ -16,6 +15,7 @@ from iarnet.planning.gateway_ports import (
     assign_gateway_ports,
     find_components_with_stale_addresses,
 )
+from iarnet.traffic.gateway.envoy.config.listeners import listener_addresses
 
 WEB = ServedPort(component="web", port=8080, host_port=20000)
 API = ServedPort(component="api", port=8080)

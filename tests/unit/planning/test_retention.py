@@ -4,12 +4,12 @@ from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
+from iarnet.apps.retention.selection import AppHistory, list_removable_references
 from iarnet.models.app import App, Promotion, Revision
 from iarnet.models.component import Component, Volume
 from iarnet.models.image_pin import ImagePin
 from iarnet.models.retention import DeploymentOutcome, RetentionPolicy
 from iarnet.models.source import GitSource, SourceEdit, SourceSnapshot
-from iarnet.planning.retention import AppHistory, list_removable_references
 
 NOW = datetime(2026, 12, 24, tzinfo=UTC)
 GIT = GitSource(url="https://example.org/shop.git")

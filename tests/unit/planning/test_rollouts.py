@@ -4,13 +4,13 @@ from datetime import timedelta
 
 import pytest
 
+from iarnet.apps.rollouts.analysis import judge_responses
+from iarnet.apps.rollouts.lifecycle import abort_rollout, advance_rollout, is_dropped_candidate, promote_rollout
 from iarnet.errors import Conflict
 from iarnet.models.deployment import Deployment
 from iarnet.models.rollout import Rollout, RolloutSide
 from iarnet.models.rollout_strategy import RolloutStrategy
 from iarnet.models.traffic import ResponseCounts, Route, RouteBackend
-from iarnet.planning.rollout_analysis import judge_responses
-from iarnet.planning.rollout_lifecycle import abort_rollout, advance_rollout, is_dropped_candidate, promote_rollout
 from iarnet.planning.rollout_routes import add_rollout_routes
 from tests.rollouts import START, build_rollout
 

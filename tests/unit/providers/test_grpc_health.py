@@ -5,11 +5,11 @@ from collections.abc import AsyncIterator
 
 import pytest
 
-from iarnet.docker_engine.client import DockerEngineClient
-from iarnet.docker_engine.connection import DockerEngineConnection
 from iarnet.models.component import HealthCheck
 from iarnet.models.instance import Instance
 from iarnet.providers.docker.probe import ContainerProber
+from iarnet.providers.docker_engine.client import DockerEngineClient
+from iarnet.providers.docker_engine.connection import DockerEngineConnection
 from iarnet.providers.grpc_health import probe_grpc
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from tests.integration.health_server import NOT_SERVING, SERVING, HealthServer

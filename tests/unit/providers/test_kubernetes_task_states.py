@@ -7,9 +7,9 @@ import pytest
 from iarnet.models.instance import Instance, InstanceSpec
 from iarnet.models.task import TaskSpec
 from iarnet.models.workload import TASK_APP
-from iarnet.placement.task_queue import build_task_demand
 from iarnet.providers.kubernetes.controllers import Workload, build_controller, read_identity
 from iarnet.providers.kubernetes.names import KubernetesNames
+from iarnet.scheduling.queue.task_queue import build_task_demand
 
 SPEC = InstanceSpec(
     name="iarnet-task-a-1",

@@ -7,8 +7,8 @@ from typing import Any
 from iarnet.models.network import AdvertisedProvider, NodeInfo, Peer
 from iarnet.models.provider import ProviderInfo, ProviderState
 from iarnet.models.resources import Resources
-from iarnet.placement.capacity import free_resources
 from iarnet.providers.peer.candidates import describe_peer_providers
+from iarnet.scheduling.placement.capacity import free_resources
 
 NOW = datetime(2026, 1, 1, tzinfo=UTC)
 LOCAL = AdvertisedProvider(id="local-docker", type="docker", host="192.0.2.1")

@@ -6,6 +6,9 @@ from pathlib import Path
 
 import pytest
 
+from iarnet.apps.push.dispatcher import MAX_ATTEMPTS, RETRY_DELAY, PushDispatcher
+from iarnet.apps.push.payloads import parse_delivery
+from iarnet.apps.push.poller import RepositoryPoller
 from iarnet.errors import ChangeInProgress, Conflict, IarnetError, SourceError
 from iarnet.models.activity_io import BeginChangeInput
 from iarnet.models.app import App
@@ -13,9 +16,6 @@ from iarnet.models.deployment import Deployment, DeploymentFailure, DeploymentPr
 from iarnet.models.source import GitSource
 from iarnet.models.webhook import PullRequestEvent, PushTrigger, WebhookEvent
 from iarnet.models.workflow_io import ChangeRequest
-from iarnet.push.dispatcher import MAX_ATTEMPTS, RETRY_DELAY, PushDispatcher
-from iarnet.push.payloads import parse_delivery
-from iarnet.push.poller import RepositoryPoller
 from iarnet.sources.git import GitSourceStore
 from iarnet.store.sql import SqlStore
 from tests.e2e.repository import repository

@@ -15,8 +15,8 @@ import pytest
 
 from iarnet.errors import ImageUnavailable, InvalidUrl, ProviderError
 from iarnet.models.registry import RegistryCredential
-from iarnet.registries.client import RegistryClient
-from iarnet.registries.credentials import RegistryCredentials, encode_basic_auth
+from iarnet.providers.registries.client import RegistryClient
+from iarnet.providers.registries.credentials import RegistryCredentials, encode_basic_auth
 from iarnet.runtime.ssrf_guard import HostAllowlist
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from tests.integration.remote_engine import CertificateAuthority

@@ -11,7 +11,7 @@ from iarnet.models.registry import (
     validate_registry_host,
     validate_registry_prefix,
 )
-from iarnet.registries.credentials import RegistryCredentials
+from iarnet.providers.registries.credentials import RegistryCredentials
 from iarnet.secrets.base import is_reserved_secret
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 

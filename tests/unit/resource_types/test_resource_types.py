@@ -9,18 +9,18 @@ import yaml
 
 from iarnet.analysis.engine import analyze
 from iarnet.analysis.in_memory_source_tree import InMemorySourceTree
-from iarnet.errors import InvalidConfig, InvalidInput
-from iarnet.models.component import Component
-from iarnet.models.resource_type import PASSWORD_SECRET, RESOURCE_COMPONENT, ResourceType
-from iarnet.resource_types.catalog import find_type_by_image, get_resource_type, load_builtin_types
-from iarnet.resource_types.loader import parse_resource_type
-from iarnet.resource_types.templates import (
+from iarnet.data.resource_types.catalog import find_type_by_image, get_resource_type, load_builtin_types
+from iarnet.data.resource_types.loader import parse_resource_type
+from iarnet.data.resource_types.templates import (
     DECLARATION_FILE,
     render_binding_env,
     render_declaration,
     render_mount_path,
     resolve_settings,
 )
+from iarnet.errors import InvalidConfig, InvalidInput
+from iarnet.models.component import Component
+from iarnet.models.resource_type import PASSWORD_SECRET, RESOURCE_COMPONENT, ResourceType
 
 ROOT = Path(__file__).parents[3]
 TYPES = load_builtin_types()

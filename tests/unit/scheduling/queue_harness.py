@@ -13,7 +13,6 @@ from unittest.mock import patch
 from api.context import ApiContext
 from api.views.placements import explain_task
 from api.views.simulation import simulate_scenario
-from iarnet.builds.unavailable_builder import UnavailableImageBuilder
 from iarnet.models.allocation import ALLOCATION_IMAGE, AllocationTerms
 from iarnet.models.claim import ClaimSpec
 from iarnet.models.devices import Device
@@ -22,9 +21,10 @@ from iarnet.models.provider import ProviderHealth, ProviderState
 from iarnet.models.resources import GIB, Capacity, Resources
 from iarnet.models.simulation import Scenario, SimulationResult
 from iarnet.models.task import ACTIVE_STATES, Task, TaskError, TaskSpec, TaskSubmission
-from iarnet.planning.claim_lifecycle import build_claim_row, evict_attempt
+from iarnet.providers.builds.unavailable_builder import UnavailableImageBuilder
 from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.providers.registry import ProviderRegistry
+from iarnet.scheduling.queue.claim_lifecycle import build_claim_row, evict_attempt
 from iarnet.tasks.runner import TaskRunner
 from tests.stores import new_store
 from tests.task_service import add_task_service

@@ -13,8 +13,8 @@ from iarnet.models.explanation import WaitExplanation
 from iarnet.models.resources import GIB, Resources
 from iarnet.models.scheduler import ProviderAttributes
 from iarnet.models.simulation import SimulatedProvider
-from iarnet.placement.explanations import MAX_STORED_PROVIDERS
-from iarnet.planning.task_lifecycle import withdraw_attempt
+from iarnet.scheduling.queue.explanations import MAX_STORED_PROVIDERS
+from iarnet.scheduling.queue.task_lifecycle import withdraw_attempt
 from tests.unit.scheduling.queue_harness import QueueHarness, describe_task, open_queue
 
 

@@ -7,11 +7,11 @@ from pathlib import Path
 import pytest
 
 from api.context import ApiContext
+from iarnet.access.quotas.reclaimer import QuotaReclaimer
 from iarnet.models.quota import Quota
 from iarnet.models.resources import GIB, Resources
 from iarnet.models.scheduler import ProviderAttributes
 from iarnet.models.workload import TASK_APP
-from iarnet.quotas.reclaimer import QuotaReclaimer
 from tests.contract.store.builders import GIT, lease
 from tests.unit.scheduling.queue_harness import QueueHarness, describe_task, open_queue
 

@@ -8,11 +8,11 @@ import pytest
 
 from iarnet.config.settings import Settings
 from iarnet.errors import GatewayUnavailable, PrerequisiteMissing
-from iarnet.gateway.base import Gateway
-from iarnet.gateway.lazy import LazyGateway
 from iarnet.models.source import GitSource
 from iarnet.models.traffic import Service
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
+from iarnet.traffic.gateway.base import Gateway
+from iarnet.traffic.gateway.lazy import LazyGateway
 from tests.stores import new_store
 from workers.wiring.gateways import open_node_gateways
 

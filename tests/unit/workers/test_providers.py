@@ -10,19 +10,19 @@ import pytest
 from temporalio.client import Client
 from temporalio.service import RPCError, RPCStatusCode
 
-from iarnet.builds.pool import BuilderPool
 from iarnet.config.settings import Settings
-from iarnet.gateway.noop import NoopGateway
-from iarnet.models.provider import ProviderRegistration
+from iarnet.models.provider import LOCAL_CLUSTER_ID, ProviderRegistration
 from iarnet.monitoring.provider_monitor import ProviderMonitor
 from iarnet.monitoring.registry import ProviderMonitorRegistry
-from iarnet.providers.base import LOCAL_CLUSTER_ID, Provider
+from iarnet.providers.base import Provider
+from iarnet.providers.builds.pool import BuilderPool
 from iarnet.providers.docker.factory import DockerOptions
 from iarnet.providers.kubernetes.credentials import ServiceAccount
 from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.providers.registry import ProviderRegistry
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from iarnet.store.sql import SqlStore
+from iarnet.traffic.gateway.noop import NoopGateway
 from tests.stores import new_store
 from tests.unit.monitoring.conftest import clock
 from workers.wiring.kubernetes import NodeClusters

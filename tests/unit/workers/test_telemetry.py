@@ -4,7 +4,7 @@ import asyncio
 import socket
 
 from iarnet.config.telemetry import TelemetrySettings
-from iarnet.observability import tracing
+from iarnet.runtime import tracing
 from workers.process.telemetry import export_traces
 
 # Below the exporter's request timeout of 10 s.

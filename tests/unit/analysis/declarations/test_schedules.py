@@ -12,7 +12,7 @@ from iarnet.errors import InvalidComponent, InvalidInput
 from iarnet.models.analysis import SCHEDULE_NOT_RUN_WARNING, Analysis
 from iarnet.models.app import AppOverrides
 from iarnet.models.job import JobSchedule
-from iarnet.planning.job_runs import validate_schedules
+from iarnet.tasks.job_runs import validate_schedules
 
 CODE = {"Procfile": "web: python web.py\n", "requirements.txt": "", "web.py": "", "report.py": ""}
 DECLARED = "components:\n  web:\n    image: busybox\n    schedules:\n      report:\n        {}\n"

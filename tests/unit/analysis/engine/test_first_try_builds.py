@@ -8,6 +8,7 @@ from iarnet.analysis.engine import analyze
 from iarnet.analysis.in_memory_source_tree import InMemorySourceTree
 from iarnet.analysis.overrides import apply_overrides, validate_override_values
 from iarnet.analysis.yaml_export import export_iarnet_yaml
+from iarnet.apps.environments.promoted_revision import promote_images
 from iarnet.errors import InvalidInput, MissingVariable
 from iarnet.models.analysis import Analysis
 from iarnet.models.app import AppOverrides, Revision
@@ -15,7 +16,6 @@ from iarnet.models.component import BuildSpec, Component, EnvVar
 from iarnet.models.variables import format_secret_reference
 from iarnet.planning.build_inputs import bind_build_inputs, describe_build_inputs, list_explicit_variables
 from iarnet.planning.desired_state import validate_component
-from iarnet.planning.promotion import promote_images
 
 DOCKERFILE = """\
 FROM busybox:stable

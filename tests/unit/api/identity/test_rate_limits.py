@@ -16,8 +16,8 @@ from api.context import ApiContext
 from api.rate_limits import RateLimiter
 from api.rpc.audit import RpcAuditor
 from api.rpc.server import create_grpc_server
+from iarnet.access.identity.passwords import PasswordHasher
 from iarnet.config.rate_limits import RateLimitSettings
-from iarnet.identity.passwords import PasswordHasher
 from iarnet.models.audit import AuditFilter
 from iarnet.rpc.analysis_pb2 import CodeAnalysisResponse
 from iarnet.rpc.analysis_pb2_grpc import CodeAnalysisServiceServicer

@@ -13,7 +13,7 @@ from pwdlib import PasswordHash
 from pwdlib.hashers.argon2 import Argon2Hasher
 
 from api.context import ApiContext
-from iarnet.identity.passwords import PasswordHasher
+from iarnet.access.identity.passwords import PasswordHasher
 from iarnet.models.audit import AuditFilter
 from iarnet.models.user import RESERVED_USER_NAMES
 from tests.unit.api.identity.conftest import ADMIN, Clock, is_accepted
@@ -41,7 +41,7 @@ class CheapHasher(Argon2Hasher):
 @pytest.fixture
 def hasher(monkeypatch: pytest.MonkeyPatch) -> CheapHasher:
     cheap = CheapHasher()
-    monkeypatch.setattr("iarnet.identity.passwords._load_algorithm", lambda: PasswordHash([cheap]))
+    monkeypatch.setattr("iarnet.access.identity.passwords._load_algorithm", lambda: PasswordHash([cheap]))
     return cheap
 
 
@@ -247,7 +247,7 @@ async def test_administrator_ends_sessions_at_once(
 async def test_removal_by_another_process_applies(
     api: httpx.AsyncClient, api_context: ApiContext, session: dict[str, Any], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("iarnet.identity.verifier.CACHE_LIFETIME_S", 0.05)
+    monkeypatch.setattr("iarnet.access.identity.verifier.CACHE_LIFETIME_S", 0.05)
     assert await api_context.identity.verifier.authenticate(session["access_token"])
     assert await is_accepted(api, session["access_token"])
     await api_context.store.users.delete("ada")

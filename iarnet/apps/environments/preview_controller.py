@@ -1,0 +1,101 @@
+"""The loop that deploys previews and deletes expired ones (decision 0209). All its state is in the store."""
+
+import asyncio
+from collections.abc import Awaitable, Callable
+from datetime import timedelta
+
+import structlog
+
+from iarnet.apps.environments.previews import add_preview_event
+from iarnet.models.environment import Environment, Preview
+from iarnet.models.workflow_io import ChangeRequest
+from iarnet.providers.base import Providers
+from iarnet.runtime import fault_injection
+from iarnet.store.base import Clock, Store
+
+_CHECK_INTERVAL_S = 2.0
+_DELETION_RETRY_INTERVAL = timedelta(minutes=1)
+
+log = structlog.get_logger()
+
+
+class PreviewController:
+    """Starts the changes that previews need. Several nodes may run it on one store.
+
+    Args:
+        store: Holds the previews.
+        providers: The providers that this node has attached.
+        start_change: Starts the workflow of a request, and returns False if another change holds the lock.
+        node: This node's name.
+        clock: The current time.
+    """
+
+    def __init__(
+        self,
+        store: Store,
+        providers: Providers,
+        start_change: Callable[[ChangeRequest], Awaitable[bool]],
+        node: str,
+        clock: Clock,
+    ) -> None:
+        self._store = store
+        self._providers = providers
+        self._start_change = start_change
+        self._node = node
+        self._clock = clock
+
+    async def run(self) -> None:
+        """Check the previews periodically until cancelled."""
+        while True:
+            await asyncio.sleep(_CHECK_INTERVAL_S)
+            try:
+                await self.reconcile()
+            except Exception as error:  # if the loop ended, previews would never expire
+                log.warning("checking previews failed", problem=repr(error))
+
+    async def reconcile(self) -> None:
+        """Start the deployments and deletions that are due. Idempotent."""
+        environments = await self._store.environments.list_environments()
+        checks = [self._reconcile_preview(each, each.preview) for each in environments if each.preview]
+        # A failure of one preview must not exempt the others.
+        for error in filter(None, await asyncio.gather(*checks, return_exceptions=True)):
+            raise error
+
+    async def _reconcile_preview(self, environment: Environment, preview: Preview) -> None:
+        if preview.is_expired(self._clock()):
+            await self._delete(environment, preview)
+        elif preview.started < preview.requested:
+            # It fetches the head of the branch, so one deployment serves all the requests that have accumulated.
+            request = ChangeRequest(app=environment.app, orphan_volumes=True, may_add_capabilities=False)
+            if await self._start_change(request):
+                await self._store.environments.mark_started(environment.app, preview.requested)
+
+    async def _delete(self, environment: Environment, preview: Preview) -> None:
+        app = environment.app
+        if not preview.is_deleting:
+            if not await self._store.environments.mark_deleting(app, if_expired=True):
+                return
+            message = f"the preview {app} has expired, and is deleted with its data"
+            await add_preview_event(self._store, environment, "preview.expired", message, self._clock())
+            fault_injection.crash_if_fault_armed("preview.expired")
+        if await self._has_failed_recently(app) or not await self._can_reach_data(app):
+            return
+        # Read last, so that the name cannot have passed to another application in the meantime.
+        if (current := await self._store.environments.find(app)) and current.preview and current.preview.is_deleting:
+            await self._start_change(ChangeRequest(app=app, cause="delete", fetch=False, keep_data=False))
+
+    async def _has_failed_recently(self, app: str) -> bool:
+        since = self._clock() - _DELETION_RETRY_INTERVAL
+        latest = await self._store.deployments.list(app, limit=1)
+        return any(d.cause == "delete" and d.status == "failed" and d.started_at > since for d in latest)
+
+    async def _can_reach_data(self, app: str) -> bool:
+        """Check the preview's providers. A deletion would skip an unreachable one, and leave its volumes behind."""
+        used = {each.provider_id for each in await self._store.volumes.list(app)}
+        used |= {each.provider_id for each in await self._store.instances.list(app=app)}
+        attached = {provider.info.id for provider in self._providers.all()}
+        return all(
+            state.status == "active" and bool(state.info.id in attached or state.info.node_id)
+            for state in await self._store.providers.list_states()
+            if state.info.id in used and (state.status != "active" or state.info.home == self._node)
+        )

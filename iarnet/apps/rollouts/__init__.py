@@ -1,0 +1,1 @@
+"""The state transitions of rollouts, and the comparison of their revisions."""

@@ -1,1 +1,0 @@
-"""Archive formats that the node, its peers and the command line exchange."""

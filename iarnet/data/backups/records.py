@@ -1,0 +1,90 @@
+"""Recording the end of backups and restores, with an event for their application."""
+
+from contextlib import suppress
+from datetime import datetime
+
+from iarnet.data.backups.fence import describe_incomplete, list_incomplete
+from iarnet.errors import BackupCorrupt, BackupError, NotFound, StaleEpoch
+from iarnet.models.app import AppEvent
+from iarnet.models.backup import Backup, Restore
+from iarnet.models.deployment import DeploymentFailure
+from iarnet.store.base import Store
+
+# `temporal activity complete` ends an activity without running it, so success is judged from the store.
+_SKIPPED_STEP = DeploymentFailure(
+    code=BackupError.__name__,
+    message="A step was reported as complete, but did not run.",
+    hint="Check who can reach the Temporal server, then start it again.",
+)
+
+
+async def finish_backup(store: Store, id: str, failure: DeploymentFailure | None, now: datetime) -> Backup:
+    """Record the result of a backup unless it has one, and return the backup."""
+    if (backup := await store.backups.get(id)).status != "running":
+        return backup
+    if not failure and len(backup.parts) < backup.planned_parts:
+        failure = _SKIPPED_STEP
+    result = {"status": "failed" if failure else "succeeded", "failure": failure, "finished_at": now}
+    backup = await store.backups.update(id, lambda b: b.model_copy(update=result) if b.status == "running" else b)
+    await _add_event(store, backup, "backup", now)
+    return backup
+
+
+async def finish_restore(store: Store, id: str, failure: DeploymentFailure | None, now: datetime) -> Restore:
+    """Record the result of a restore unless it has one, and what it shows about its backup. Return the restore."""
+    if (restore := await store.backups.get_restore(id)).status != "running":
+        return restore
+    if not (failure or restore.verify_only or restore.replaced_volumes):
+        failure = _SKIPPED_STEP
+    await _settle_volumes(store, restore)
+    if failure and not restore.verify_only and (error := await describe_incomplete(store, restore.app)):
+        failure = failure.model_copy(update={"message": f"{failure.message} {error.message}", "hint": error.hint})
+    checked = {check.component for check in restore.checks}
+
+    def judge(backup: Backup) -> Backup:
+        if failure and failure.code == BackupCorrupt.__name__ and restore.step == "verifying":
+            return backup.model_copy(update={"status": "corrupt", "failure": failure})
+        if not failure and checked >= {part.component for part in backup.parts}:
+            return backup.model_copy(update={"status": "succeeded", "failure": None, "verified_at": now})
+        return backup
+
+    await store.backups.update(restore.backup_id, judge)
+    result = {"status": "failed" if failure else "succeeded", "failure": failure, "finished_at": now}
+    if restore.is_new and restore.previous_backup_id and not failure:
+        with suppress(NotFound):
+            await store.backups.update(restore.previous_backup_id, _mark_deleting)
+        result["previous_backup_id"] = None
+    update = {**result, "replaced_volumes": ()}
+    restore = await store.backups.update_restore(
+        id, lambda stored: stored.model_copy(update=update) if stored.status == "running" else stored
+    )
+    await _add_event(store, restore, "verification" if restore.verify_only else "restore", now)
+    return restore
+
+
+async def _settle_volumes(store: Store, restore: Restore) -> None:
+    """Lift the fence of earlier restores from the replaced volumes, and update the application's status."""
+    others = await store.backups.list_restores(app=restore.app, is_open=True)
+    if not any(each.incomplete_volumes for each in others):
+        return
+    is_incomplete = bool(await list_incomplete(store, restore.app))
+    with suppress(NotFound, StaleEpoch):
+        app = await store.apps.get(restore.app)
+        if app.status in ("running", "degraded", "failed"):
+            await store.apps.set_status(app.name, "degraded" if is_incomplete else "running", app.epoch)
+    # A newer restore may already be writing to them, if this one was terminated.
+    if not any(each.incomplete_volumes and each.created_at > restore.created_at for each in others):
+        await store.backups.mark_complete(restore.app, restore.replaced_volumes)
+
+
+def _mark_deleting(backup: Backup) -> Backup:
+    return backup.model_copy(update={"status": "deleting"})
+
+
+async def _add_event(store: Store, record: Backup | Restore, noun: str, now: datetime) -> None:
+    subject = f"{noun} of backup {record.backup_id}" if isinstance(record, Restore) else f"{noun} {record.id}"
+    message = f"{subject} {record.status}" + (f": {record.failure.message}" if record.failure else "")
+    if isinstance(record, Restore) and record.failure and record.incomplete_volumes:
+        message += f" {record.failure.hint}"
+    kind = f"{noun}.{record.status}"
+    await store.events.add(AppEvent(time=now, app=record.app, kind=kind, actor=record.actor, message=message))

@@ -1,0 +1,215 @@
+"""Starting and removing volume helpers.
+
+Example:
+    helper = VolumeHelper(app=app, provider_id=id, volumes=(HelperVolume(key=key),), workflow_id=…, run_id=…)
+    async with helpers.open(helper) as volumes, aclosing(volumes.export_archive(key)) as chunks:
+        async for chunk in chunks: …
+"""
+
+import asyncio
+from collections.abc import AsyncIterator, Awaitable, Callable
+from contextlib import asynccontextmanager
+from functools import cache
+from pathlib import Path
+
+import structlog
+
+from iarnet.data.volumes.mounts import AGENT_PATH, MountedVolumes
+from iarnet.errors import IarnetError, ImageUnavailable, NotFound, ProviderError, StaleEpoch
+from iarnet.models.component import Volume
+from iarnet.models.container import ContainerFile, ContainerOptions
+from iarnet.models.instance import InstanceSpec
+from iarnet.models.resources import MIB, Resources
+from iarnet.models.volume_helper import HELPER_COMPONENT, HELPER_IMAGE, VolumeHelper
+from iarnet.planning.drift import CHANGING_STATUSES
+from iarnet.planning.unconfirmed_volumes import build_unconfirmed_volume_error, select_unconfirmed_volumes
+from iarnet.providers.base import ImageSource, Provider, Providers
+from iarnet.providers.capabilities import get_image_store, require_exec, select_image_source
+from iarnet.runtime import fault_injection
+from iarnet.store.base import Store
+
+IsRunOpen = Callable[[str, str | None], Awaitable[bool]]
+"""Returns whether the run with this workflow ID and run ID is still running. None selects the latest run."""
+
+_CAPABILITIES = ("CHOWN", "DAC_OVERRIDE", "FOWNER", "FSETID")
+_RESOURCES = Resources(cpu_millis=100, memory_bytes=256 * MIB)
+
+log = structlog.get_logger()
+
+
+class VolumeHelpers:
+    """The helpers on this node's providers. `owner` is the installation's owner label, and `image` their image.
+
+    A helper has the current epoch of its application, so it neither fences a change nor needs the application's lock.
+    A caller that writes to a volume which a component uses must hold that lock.
+    """
+
+    def __init__(
+        self, store: Store, providers: Providers, images: ImageSource, owner: str, image: str = HELPER_IMAGE
+    ) -> None:
+        self._image = image
+        self._store = store
+        self._providers = providers
+        self._images = images
+        self._owner = owner
+
+    @asynccontextmanager
+    async def open(self, helper: VolumeHelper) -> AsyncIterator[MountedVolumes]:
+        """Run a helper for the block. Raises like `start`. One that cannot be removed now is removed later."""
+        try:
+            yield await self.start(helper)
+        finally:
+            await asyncio.shield(self._try_remove(helper))
+
+    async def start(self, helper: VolumeHelper) -> MountedVolumes:
+        """Record and start a helper. One of an earlier attempt is replaced, which ends the commands in it.
+
+        Raises:
+            NotFound: The application does not exist, or a volume that is only to be read.
+            VolumeUnavailable: The node was restored, and a volume may have moved since its backup.
+            ImageUnavailable: The provider cannot get the helper's image.
+            IarnetError: As `Provider.deploy`.
+        """
+        for record in select_unconfirmed_volumes(await self._store.volumes.list(helper.app)):
+            if record.key in helper.mount_paths:
+                raise build_unconfirmed_volume_error(record)
+        provider = self._providers.get(helper.provider_id)
+        mounted = self.attach(helper)
+        if not helper.writable:
+            await self._require_volumes(provider, helper)
+        try:
+            await self._deploy(provider, helper)
+        except ImageUnavailable as error:
+            raise ImageUnavailable(
+                f"Provider {helper.provider_id} cannot get {self._image}, which reads and writes volumes: "
+                f"{error.message}",
+                where=helper.provider_id,
+                hint=f"Load the image on the node's engine, or set volumes.helper_image to another. {error.hint}",
+            ) from error
+        except StaleEpoch as error:
+            hint = "Try again when the change has ended."
+            raise ProviderError(
+                f"A change of {helper.app} started meanwhile.", where=helper.app, hint=hint
+            ) from error
+        fault_injection.crash_if_fault_armed("helper.started")
+        return mounted
+
+    def attach(self, helper: VolumeHelper) -> MountedVolumes:
+        """Return the volumes of a helper that an earlier step has started. Raises `ProviderRefused`."""
+        runner = require_exec(self._providers.get(helper.provider_id))
+        return MountedVolumes(helper, runner, [volume.key for volume in helper.volumes])
+
+    async def remove(self, helper: VolumeHelper) -> None:
+        """Remove a helper if it exists, and then its record. Its volumes stay."""
+        provider = self._providers.get(helper.provider_id)
+        epoch, is_changing = await self._read_epoch(helper.app)
+        await provider.remove(helper.name, epoch)
+        if not is_changing:
+            await self.release_provider(helper.app, helper.provider_id, epoch)
+        await self._store.volume_helpers.delete(helper.name)
+
+    async def release_provider(self, app: str, provider_id: str, epoch: int) -> None:
+        """Remove the network, namespace or lease that only helpers needed on a provider."""
+        store, provider = self._store, self._providers.get(provider_id)
+        if not (
+            await store.instances.list(app=app, provider_id=provider_id)
+            or await store.traffic.list_services(app, provider_id)
+            or await provider.list_instances(self._owner, app)
+        ):
+            await provider.release(app, epoch)
+
+    async def list_volume_keys(self, app: str, provider_id: str) -> set[str]:
+        """Return the keys of an application's volumes that exist on a provider."""
+        found = await self._providers.get(provider_id).list_managed_objects(self._owner)
+        return {each.name for each in found if each.kind == "volume" and each.app == app and not each.misnamed}
+
+    async def delete_volumes(self, app: str, provider_id: str, keys: set[str]) -> None:
+        """Delete volumes with their data and records. Raises `Conflict` if an instance or a helper mounts one."""
+        provider = self._providers.get(provider_id)
+        epoch, _ = await self._read_epoch(app)
+        for each in await provider.list_managed_objects(self._owner):
+            if each.kind == "volume" and each.app == app and each.name in keys and not each.misnamed:
+                await provider.remove_managed_object(each, epoch)
+        await self._store.volumes.delete(app, provider_id, keys)
+
+    async def remove_abandoned(self, node: str, is_open: IsRunOpen) -> None:
+        """Remove the helpers of runs that have ended, on the reachable providers whose home is `node`."""
+        if helpers := await self._store.volume_helpers.list_helpers():
+            own = await self.list_own_providers(node)
+            for helper in helpers:
+                if helper.provider_id in own and not await is_open(helper.workflow_id, helper.run_id):
+                    await self._try_remove(helper)
+
+    async def list_own_providers(self, node: str) -> set[str]:
+        """Return the IDs of the reachable providers whose home is `node`."""
+        states = await self._store.providers.list_states()
+        return {state.info.id for state in states if state.status == "active" and state.info.home in (node, "")}
+
+    async def _deploy(self, provider: Provider, helper: VolumeHelper) -> None:
+        if image_store := get_image_store(provider):
+            await image_store.ensure_image(self._image, select_image_source(self._images, provider))
+        await self._store.volume_helpers.record(helper)
+        epoch = (await self._store.apps.get(helper.app)).epoch
+        spec = build_helper_spec(helper, provider, image=self._image, owner=self._owner, epoch=epoch)
+        await provider.remove(helper.name, epoch)
+        await provider.wait_ready(spec, "started", await provider.deploy(spec))
+
+    async def _try_remove(self, helper: VolumeHelper) -> None:
+        try:
+            await self.remove(helper)
+        except IarnetError as error:
+            log.warning("volume helper not removed", helper=helper.name, problem=error.message)
+
+    async def _read_epoch(self, name: str) -> tuple[int, bool]:
+        """Return the newest epoch of an application, even a deleted one, and whether a change is running."""
+        try:
+            app = await self._store.apps.get(name)
+        except NotFound:
+            return max((each.epoch for each in await self._store.deployments.list(name, limit=1)), default=0), False
+        return app.epoch, app.status in CHANGING_STATUSES
+
+    async def _require_volumes(self, provider: Provider, helper: VolumeHelper) -> None:
+        """Refuse a missing volume, because the provider would create an empty one in its place."""
+        existing = await self.list_volume_keys(helper.app, helper.provider_id)
+        if missing := [volume.key for volume in helper.volumes if volume.key not in existing]:
+            raise NotFound(
+                f"Provider {provider.info.id} has no volume {helper.app}/{missing[0]}.",
+                where=provider.info.id,
+                hint="List the volumes with `iarnet volumes ls`.",
+            )
+
+
+def build_helper_spec(
+    helper: VolumeHelper, provider: Provider, *, image: str, owner: str, epoch: int
+) -> InstanceSpec:
+    """Return the spec of a helper: root with only the capabilities for files, and if possible no network."""
+    options = provider.info.capabilities.container_options
+    return InstanceSpec(
+        name=helper.name,
+        app=helper.app,
+        component=HELPER_COMPONENT,
+        kind="worker",
+        owner=owner,
+        revision=1,
+        replica=0,
+        epoch=epoch,
+        image=image,
+        entrypoint=("sleep",),
+        command=("infinity",),
+        volumes=tuple(
+            Volume(name=f"volume-{number}", key=key, path=path, read_only=not helper.writable)
+            for number, (key, path) in enumerate(helper.mount_paths.items())
+        ),
+        resources=_RESOURCES.model_copy(update={"storage_bytes": helper.storage_bytes}),
+        user="0:0",
+        capabilities=_CAPABILITIES,
+        files=(ContainerFile(name="agent", path=AGENT_PATH, value=_read_agent()),),
+        container=ContainerOptions(
+            network="none" if options is None or "network" in options else "app", stop_grace_period_s=2
+        ),
+    )
+
+
+@cache
+def _read_agent() -> str:
+    return Path(__file__).with_name("agent.py").read_text()

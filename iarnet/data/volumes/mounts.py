@@ -1,0 +1,116 @@
+"""Reading, writing and copying the volumes that a running helper mounts.
+
+Names, content, holes, links, owners, modes, modification times, POSIX ACLs and `user.` attributes are preserved.
+Sockets are left out. Every function raises like `AgentCall.run`.
+"""
+
+from collections.abc import AsyncGenerator, AsyncIterable, Callable, Sequence
+from contextlib import aclosing
+from dataclasses import dataclass
+
+from iarnet.data.volumes.agent_calls import AgentCall
+from iarnet.errors import Conflict
+from iarnet.models.volume_helper import CopyResult, VolumeChecksum, VolumeHelper, VolumeSpace
+from iarnet.providers.base import Exec
+
+AGENT_PATH = "/opt/iarnet-agent.py"
+AGENT_COMMAND = ("python3", "-I", "-X", "utf8", AGENT_PATH)
+
+_STATE_DIRECTORY = "/var/tmp"
+
+
+@dataclass(frozen=True)
+class MountedVolumes:
+    """Some or all volumes of a running helper, in the order of `keys`."""
+
+    helper: VolumeHelper
+    runner: Exec
+    keys: Sequence[str]
+
+    def select(self, *keys: str) -> "MountedVolumes":
+        """Return a view of these volumes only."""
+        return MountedVolumes(self.helper, self.runner, keys)
+
+    async def export_archive(self, key: str, *, allow_changes: bool = True) -> AsyncGenerator[bytes, None]:
+        """Stream a volume as a POSIX tar archive. It is complete only if the stream ends without an error.
+
+        Raises:
+            Conflict: A file changed while it was read, and `allow_changes` is not set.
+        """
+        call = self.select(key).prepare_call("export")
+        async with aclosing(call.stream()) as chunks:
+            async for chunk in chunks:
+                yield chunk
+        if not (allow_changes or call.result.get("is_stable")):
+            hint = "Stop whatever writes to it, then try again."
+            raise Conflict(f"Volume {key} changed while it was read.", where=key, hint=hint)
+
+    async def import_archive(self, key: str, chunks: AsyncIterable[bytes]) -> None:
+        """Delete all that a volume holds, extract a tar archive into it, and flush it to the disk.
+
+        To keep the old content until the new one is complete, import into another volume and `copy_verified` it.
+        """
+        await self.select(key).prepare_call("extract").run(chunks)
+
+    async def measure(self) -> VolumeSpace:
+        """Return the used and the free space."""
+        await (call := self.prepare_call("measure")).run()
+        return call.parse_result(VolumeSpace)
+
+    async def compute_checksum(self, *, seal: bool = False) -> VolumeChecksum:
+        """Read all data and return its checksum. With `seal`, the helper refuses all writes from now on."""
+        await (call := self.prepare_call("seal" if seal else "checksum")).run()
+        return call.parse_result(VolumeChecksum)
+
+    def prepare_call(self, command: str) -> AgentCall:
+        """Return a command of the agent for these volumes, not yet started."""
+        roots = (self.helper.mount_paths[key] for key in self.keys)
+        argv = (*AGENT_COMMAND, command, _STATE_DIRECTORY, *roots)
+        return AgentCall(self.runner, self.helper.name, argv, self.helper.provider_id)
+
+
+async def index_target(source: MountedVolumes, target: MountedVolumes) -> None:
+    """Tell the source's helper which blocks the target has. This reads all of the target, and none of the source."""
+    await source.prepare_call("load").run_from(target.prepare_call("index").stream())
+
+
+async def send_changes(
+    source: MountedVolumes, target: MountedVolumes, on_progress: Callable[[int], None] = lambda size: None
+) -> CopyResult:
+    """Make the target equal to the source, volume by volume. Each call needs an `index_target` before it.
+
+    The source may be in use, but the copy is then inconsistent. `on_progress` gets the size of each relayed chunk.
+    """
+    sender = source.prepare_call("send")
+
+    async def relay() -> AsyncGenerator[bytes, None]:
+        async with aclosing(sender.stream()) as chunks:
+            async for chunk in chunks:
+                on_progress(len(chunk))
+                yield chunk
+
+    await target.prepare_call("receive").run_from(relay())
+    return sender.parse_result(CopyResult)
+
+
+async def copy_verified(source: MountedVolumes, target: MountedVolumes) -> VolumeChecksum:
+    """Copy volumes that are not in use, and read the copy back. Both may be views of one helper.
+
+    Raises:
+        Conflict: The checksums differ.
+    """
+    await index_target(source, target)
+    sent = await send_changes(source, target)
+    require_equal_checksums(sent.checksum, await target.compute_checksum(), target.helper.provider_id)
+    return sent.checksum
+
+
+def require_equal_checksums(original: VolumeChecksum, copy: VolumeChecksum, provider_id: str) -> None:
+    """Raise `Conflict` unless the copy on a provider equals the original."""
+    if original != copy:
+        raise Conflict(
+            f"The copy on {provider_id} differs from the original: its checksum is {copy.sha256[:12]} for "
+            f"{copy.files} files, instead of {original.sha256[:12]} for {original.files}.",
+            where=provider_id,
+            hint="Check that nothing else writes to the copy, and that its file system keeps owners and modes.",
+        )

@@ -1,0 +1,4 @@
+"""Coordinates work across owners.
+
+Covers lending a machine to other members, groups, and adopting the applications of a lost node.
+"""

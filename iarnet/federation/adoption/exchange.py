@@ -1,0 +1,330 @@
+"""Keeps the control records of a node and of its peers up to date, and makes a superseded controller yield."""
+
+import asyncio
+from collections.abc import Collection
+from contextlib import suppress
+from dataclasses import dataclass, field
+from itertools import count
+
+import structlog
+from pydantic import ValidationError
+
+from iarnet.errors import AlreadyExists, Forbidden, IarnetError, InvalidInput, NotFound
+from iarnet.federation.adoption.app_state import read_app_state
+from iarnet.federation.adoption.context import ControlContext
+from iarnet.federation.adoption.records import sign_record, verify_record
+from iarnet.models.app import App
+from iarnet.models.control import (
+    EXCHANGE_RECORD,
+    LIST_RECORDS,
+    AppState,
+    ControlClaim,
+    ControlEntry,
+    ControlRecord,
+    ExchangeResponse,
+    RecordList,
+    RecordQuery,
+)
+from iarnet.models.network import Member
+from iarnet.network.base import PeerMethods, SealingCredentials
+from iarnet.planning.drift import CHANGING_STATUSES
+
+_POLL_INTERVAL_S = 0.5
+_POLLS_PER_REVIEW = 60
+"""How often a state is compared in full. A secret or a route can change without a change of its application."""
+_CALL_TIMEOUT_S = 10.0
+_RETRY_DELAY_S = 2.0
+_MAX_CONCURRENT_CALLS = 16
+_MAX_LISTED_RECORDS = 2000
+
+log = structlog.get_logger()
+
+
+@dataclass
+class _Publication:
+    """The progress of one application's record. `delivered` has the claim that each member has answered."""
+
+    state: AppState | None = None
+    delivered: dict[str, ControlClaim] = field(default_factory=dict)
+    sending: dict[str, asyncio.Task[None]] = field(default_factory=dict)
+
+
+class RecordExchange:
+    """Sends the records of this node's applications to their owners, and answers the records of other controllers.
+
+    Without `publishes`, as on a node that shares its store, the node only answers.
+    """
+
+    def __init__(self, context: ControlContext, *, publishes: bool) -> None:
+        self._context = context
+        self.publishes = publishes
+        self._publications: dict[tuple[str, str], _Publication] = {}
+        self._reviewed: dict[str, App] = {}
+        self._slots = asyncio.Semaphore(_MAX_CONCURRENT_CALLS)
+        self._yield_lock = asyncio.Lock()
+
+    def register(self, methods: PeerMethods) -> None:
+        """Offer the methods to members. A controller must learn that it has lost control, whatever it shares."""
+        methods.add_call(EXCHANGE_RECORD, self.answer_exchange, needs_remote_access=False)
+        methods.add_call(LIST_RECORDS, self.answer_list, needs_remote_access=False)
+
+    async def answer_exchange(self, member: Member, _: str, payload: bytes) -> bytes:
+        """Accept a controller's `ControlRecord` unless this node has a newer one. Return an `ExchangeResponse`."""
+        try:
+            record = ControlRecord.model_validate_json(payload)
+        except ValidationError:
+            raise _malformed_error() from None
+        claim = record.claim
+        if claim.controller_id != member.id:
+            raise Forbidden("Only a controller may send its record.", where=claim.app, hint="Check the caller.")
+        await self.accept(record)
+        known = self._context.table.find(claim.key)
+        newer = known.record.omit_state() if known and known.claim != claim else None
+        leases = [] if newer else await self._context.leases.list_app_leases(*claim.key)
+        response = ExchangeResponse(newer=newer, provider_ids=tuple(each.scope.provider_id for each in leases))
+        return response.model_dump_json().encode()
+
+    async def answer_list(self, member: Member, _: str, payload: bytes) -> bytes:
+        """Answer an admin node's `RecordQuery` with a `RecordList`."""
+        if not member.admin:
+            message = f"Node {member.name} is not an admin node, so it cannot list control records."
+            raise Forbidden(message, where=member.name, hint="Run `iarnet adopt` on an admin node.")
+        try:
+            query = RecordQuery.model_validate_json(payload)
+        except ValidationError:
+            raise _malformed_error() from None
+        records = [each.record for each in self._context.table.list_entries() if query.app in (None, each.claim.app)]
+        if query.origin_id:
+            records = [record for record in records if record.claim.key == (query.origin_id, query.app)]
+        else:
+            records = [record.omit_state() for record in records[:_MAX_LISTED_RECORDS]]
+        return RecordList(records=tuple(records)).model_dump_json().encode()
+
+    async def accept(self, record: ControlRecord) -> None:
+        """Store another node's record if it is newer, and yield if it ends this node's control.
+
+        Raises:
+            Unauthorized: The record is forged.
+            Forbidden: Its signer may not control the application.
+            AlreadyExists: This node is the origin, and has used the name again.
+        """
+        credentials, claim = self._require_credentials(), record.claim
+        verify_record(credentials, record)
+        if claim.controller_id == credentials.member.id:
+            return
+        async with self._context.table.lock:
+            known = self._context.table.find(claim.key)
+            completes = known is not None and known.claim == claim and bool(record.sealed_state)
+            if known and not (claim.supersedes(known.claim) or completes):
+                return
+            if claim.epoch == 0 and (claim.is_deleted or not await self._context.leases.list_app_leases(*claim.key)):
+                # Anybody can be an origin, so its records take space only for as long as it has leases.
+                if known:
+                    await self._context.table.delete(claim.key)
+                return
+            is_origin = claim.origin_id == credentials.member.id
+            was_controller = known.role != "owner" and known.claim.created_at == claim.created_at if known else False
+            if is_origin and not was_controller and await self._find_app(claim.app):
+                if claim.is_deleted:
+                    return
+                message = f"Node {credentials.member.name} now has another application named {claim.app}."
+                raise AlreadyExists(message, where=claim.app, hint="Delete one of the two.")
+            entry = ControlEntry(record=record, role="yielded" if was_controller else "owner", is_origin=is_origin)
+            if entry.role == "yielded" and known and known.role == "controller":
+                self._context.table.yielding.add(claim.key)
+            if claim.epoch:
+                await self._context.leases.transfer(claim)
+            await self._context.table.save(entry)
+        await self._finish_yield(claim.key)
+
+    async def deliver(self, key: tuple[str, str]) -> None:
+        """Send an application's record to the members that lack it, and wait for the first attempts."""
+        if (entry := self._context.table.find(key)) and entry.role == "controller":
+            self._start_deliveries(entry)
+            if tasks := list(self._publications[key].sending.values()):
+                await asyncio.wait(tasks, timeout=_CALL_TIMEOUT_S)
+
+    async def run(self) -> None:
+        """Publish changes and resume interrupted work until cancelled."""
+        problem = ""
+        try:
+            for poll in count():
+                try:
+                    if credentials := self._context.host.get_credentials():
+                        await self._poll(credentials, reviews_all=poll % _POLLS_PER_REVIEW == 0)
+                    problem = ""
+                except Exception as error:
+                    if problem != (problem := repr(error)):
+                        log.warning("updating control records failed; retrying", problem=problem)
+                await asyncio.sleep(_POLL_INTERVAL_S)
+        finally:
+            for publication in self._publications.values():
+                for task in publication.sending.values():
+                    task.cancel()
+
+    async def _poll(self, credentials: SealingCredentials, *, reviews_all: bool) -> None:
+        for key in list(self._context.table.yielding):
+            await self._finish_yield(key)
+        if reviews_all:
+            self._reviewed.clear()
+            await self._delete_unused_entries()
+        if not self.publishes:
+            return
+        async with self._context.table.lock:
+            apps = {app.name: app for app in await self._context.store.apps.list()}
+            for entry in self._context.table.list_entries():
+                app = apps.get(entry.claim.app)
+                if entry.role == "controller" and not (app and app.created_at == entry.claim.created_at):
+                    await self._publish_deletion(credentials, entry)
+            for app in apps.values():
+                if app.status not in CHANGING_STATUSES and self._reviewed.get(app.name) != app:
+                    await self._publish_state(credentials, app)
+                    self._reviewed[app.name] = app
+        for entry in self._context.table.list_entries():
+            if entry.role == "controller":
+                self._start_deliveries(entry)
+
+    async def _publish_state(self, credentials: SealingCredentials, app: App) -> None:
+        member = credentials.member
+        entries = [
+            each for each in self._context.table.list_entries() if each.claim.app == app.name and each.role != "owner"
+        ]
+        entry = next((each for each in entries if each.claim.created_at == app.created_at), None)
+        if entry and entry.role == "yielded":
+            return
+        if entry is None and not await self._uses_peers(app.name):
+            return
+        names = {peer.info.id: peer.info.name for peer in self._context.host.list_peers()}
+        aliases = entry.aliases if entry else {}
+        state = await read_app_state(
+            self._context.store, self._context.secrets, app, member=member, names=names, aliases=aliases
+        )
+        if state is None or await self._find_app(app.name) != app:
+            return  # a change has started, and its end is published
+        claim = entry.claim if entry else _create_claim(app, member)
+        publication = self._publications.setdefault(claim.key, _Publication())
+        if entry and publication.state and _omit_load(state) == _omit_load(publication.state):
+            return
+        claim = claim.model_copy(update={"version": self._next_version(claim), "revision": state.revision.number})
+        try:
+            record = sign_record(credentials, claim, state)
+        except IarnetError as error:
+            log.warning("application cannot be adopted", app=app.name, problem=error.message)
+            record = sign_record(credentials, claim, None)
+        owners = {provider.node_id for provider in state.providers} - {member.id}
+        entry = entry or ControlEntry(record=record, role="controller", is_origin=True)
+        holders = tuple(sorted({*entry.holders, *owners}))
+        await self._context.table.save(entry.model_copy(update={"record": record, "holders": holders}))
+        publication.state = state
+
+    async def _publish_deletion(self, credentials: SealingCredentials, entry: ControlEntry) -> None:
+        claim = entry.claim
+        if not claim.is_deleted:
+            claim = claim.model_copy(update={"version": self._next_version(claim), "is_deleted": True})
+            if claim.epoch:
+                await self._context.leases.transfer(claim)
+                # Kept volumes are left to their owners: this node can no longer reach them.
+                for volume in await self._context.store.volumes.list(claim.app):
+                    await self._context.store.volumes.delete(claim.app, volume.provider_id, [volume.key])
+            await self._context.table.save(entry.model_copy(update={"record": sign_record(credentials, claim, None)}))
+        elif not claim.epoch and not self._list_recipients(entry, entry.holders):
+            await self._context.table.delete(claim.key)
+            self._publications.pop(claim.key, None)
+
+    async def _uses_peers(self, app: str) -> bool:
+        peers = {state.info.id for state in await self._context.store.providers.list_states() if state.info.node_id}
+        return bool(peers) and any(
+            each.provider_id in peers for each in await self._context.store.instances.list(app=app)
+        )
+
+    async def _find_app(self, name: str) -> App | None:
+        with suppress(NotFound):
+            return await self._context.store.apps.get(name)
+        return None
+
+    def _next_version(self, claim: ControlClaim) -> int:
+        """Return a version that also grows if this node's store was restored from a backup."""
+        return max(claim.version + 1, int(self._context.clock().timestamp() * 1000))
+
+    def _list_recipients(self, entry: ControlEntry, node_ids: Collection[str]) -> list[str]:
+        """Return the members that need the record. Those that are no holders need only to know its controller."""
+        claim, delivered = entry.claim, self._publications.setdefault(entry.claim.key, _Publication()).delivered
+
+        def is_informed(id: str) -> bool:
+            known = delivered.get(id)
+            if known is None or id in entry.holders:
+                return known == claim
+            return not claim.epoch or (known.epoch, known.is_deleted) == (claim.epoch, claim.is_deleted)
+
+        return [id for id in node_ids if not is_informed(id)]
+
+    def _start_deliveries(self, entry: ControlEntry) -> None:
+        """Send the record to its holders, and an adoption to every member, which may become an owner at any time."""
+        alive = {peer.info.id for peer in self._context.host.list_peers() if peer.status == "alive"}
+        recipients = self._list_recipients(entry, alive if entry.claim.epoch else alive & {*entry.holders})
+        sending = self._publications[entry.claim.key].sending
+        for id in [id for id, task in sending.items() if task.done()]:
+            del sending[id]
+        for id in recipients:
+            if id not in sending:
+                sending[id] = asyncio.create_task(self._send(entry, id))
+
+    async def _send(self, entry: ControlEntry, node_id: str) -> None:
+        claim, publication = entry.claim, self._publications[entry.claim.key]
+        record = entry.record if node_id in entry.holders else entry.record.omit_state()
+        try:
+            async with self._slots:
+                payload = record.model_dump_json().encode()
+                reply = await self._context.calls.call(node_id, EXCHANGE_RECORD, payload, timeout_s=_CALL_TIMEOUT_S)
+            response = ExchangeResponse.model_validate_json(reply)
+            if response.newer and response.newer.claim.key == claim.key:
+                await self.accept(response.newer)
+            elif claim.is_adopted and response.provider_ids:
+                # The previous controller may have used providers after its last record.
+                await self._context.host.attach_providers(claim.origin_id, node_id, response.provider_ids)
+            publication.delivered[node_id] = claim
+        except (IarnetError, ValidationError) as error:
+            log.debug("sending a control record failed", app=claim.app, node=node_id, problem=str(error))
+            await asyncio.sleep(_RETRY_DELAY_S)
+
+    async def _finish_yield(self, key: tuple[str, str]) -> None:
+        if key not in self._context.table.yielding:
+            return
+        async with self._yield_lock:
+            entry = self._context.table.find(key)
+            if key in self._context.table.yielding and entry and entry.role == "yielded":
+                await self._context.host.release_app(entry.claim, is_origin=entry.is_origin)
+                self._context.table.yielding.discard(key)
+
+    async def _delete_unused_entries(self) -> None:
+        async with self._context.table.lock:
+            for entry in self._context.table.list_entries():
+                is_copy = entry.role == "owner" and not entry.claim.epoch
+                if is_copy and not await self._context.leases.list_app_leases(*entry.claim.key):
+                    await self._context.table.delete(entry.claim.key)
+
+    def _require_credentials(self) -> SealingCredentials:
+        if (credentials := self._context.host.get_credentials()) is None:
+            raise Forbidden("This node is not a member of a network.", where="network", hint="Try again.")
+        return credentials
+
+
+def _create_claim(app: App, member: Member) -> ControlClaim:
+    return ControlClaim(
+        origin_id=member.id,
+        origin_name=member.name,
+        app=app.name,
+        created_at=app.created_at,
+        controller_id=member.id,
+        controller_name=member.name,
+    )
+
+
+def _omit_load(state: AppState) -> AppState:
+    """Return the state without the providers' measurements, which change all the time."""
+    return state.model_copy(update={"providers": tuple(each.state.info for each in state.providers)})
+
+
+def _malformed_error() -> InvalidInput:
+    hint = "Run the same version of IARNet on both nodes."
+    return InvalidInput("The request for control records is malformed.", where="payload", hint=hint)

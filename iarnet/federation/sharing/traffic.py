@@ -1,0 +1,375 @@
+"""The owner's side of a borrower's traffic: it validates each app's configuration and applies it to its own gateway.
+
+A borrowed app gets a name derived from its lease, and its instances get that name as a prefix. So it collides with no
+other app, and whatever has that prefix may be shown to its borrower.
+"""
+
+from collections import Counter
+from collections.abc import Iterator
+from contextlib import suppress
+from hashlib import sha256
+from ipaddress import IPv4Address, IPv4Network
+from re import fullmatch
+from typing import TypeVar
+
+from pydantic import ValidationError
+
+from iarnet.errors import (
+    Forbidden,
+    GatewayRefused,
+    GatewayUnavailable,
+    InvalidInput,
+    PayloadTooLarge,
+    PortTaken,
+    ProviderRefused,
+    StaleEpoch,
+)
+from iarnet.federation.sharing.scoped_provider import MemberScope, MemberScopes, run_to_completion
+from iarnet.models.app_traffic import AppTraffic, BorrowedTraffic
+from iarnet.models.base import Value
+from iarnet.models.firewall import MAX_RULES, AppLink
+from iarnet.models.lease import HostPort
+from iarnet.models.network import Member
+from iarnet.models.peer_traffic import (
+    CONFIGURE_GATEWAY,
+    DESCRIBE_GATEWAY,
+    MAX_REQUEST_BYTES,
+    QUERY_GATEWAY,
+    ConfigureRequest,
+    ConfigureResponse,
+    QueryRequest,
+    QueryResponse,
+)
+from iarnet.models.peer_workloads import MAX_NETWORK_SIZE
+from iarnet.models.sharing import PeerLease
+from iarnet.models.traffic import AppNetwork, Endpoint
+from iarnet.models.tunnels import AppTunnels
+from iarnet.network.base import PeerMethods
+from iarnet.providers.capabilities import require_app_networks, require_network_lookup
+from iarnet.store.base import TrafficRepository
+from iarnet.traffic.gateway.base import Gateway, Gateways
+
+Request = TypeVar("Request", bound=Value)
+
+_PORT_HOLDER = "@gateway"
+_MAX_SERVICES = 512
+_MAX_ROUTES = 256
+_MAX_SOURCES = 4096
+_MAX_TARGETS = 4096
+_MAX_PARTICIPANTS = 64
+_MIN_DURATION_S, _MAX_DURATION_S = 0.05, 7 * 86_400
+_ENDPOINT_NAME = r"[a-z0-9][a-z0-9-]{0,120}(@[a-z0-9-]{1,63})?"
+
+
+class BorrowedGateways:
+    """Answers the calls of `PeerGateway`. The scope always comes from the authenticated caller."""
+
+    def __init__(self, scopes: MemberScopes, store: TrafficRepository, gateways: Gateways) -> None:
+        self._scopes = scopes
+        self._leases = scopes.leases
+        self._store = store
+        self._gateways = gateways
+        self._leases.cleanup_hooks.append(self.remove)
+
+    def register(self, methods: PeerMethods) -> None:
+        """Offer the methods to members."""
+        methods.add_call(CONFIGURE_GATEWAY, self.configure)
+        methods.add_call(QUERY_GATEWAY, self.query)
+        methods.add_call(DESCRIBE_GATEWAY, self.describe)
+
+    async def configure(self, member: Member, provider_id: str, payload: bytes) -> bytes:
+        """Store and apply a `ConfigureRequest`. An app without an open lease has nothing to serve, and is ignored.
+
+        Raises:
+            GatewayRefused: The configuration is not allowed, or Envoy rejects it. The previous one stays.
+            StaleEpoch: A newer change of the app has reached this node.
+        """
+        request = _parse(ConfigureRequest, payload)
+        scope = await self._scopes.get_scope(member, provider_id)
+        response = await run_to_completion(self._configure_if_leased(scope, request))
+        return response.model_dump_json().encode()
+
+    async def query(self, member: Member, provider_id: str, payload: bytes) -> bytes:
+        """Answer a `QueryRequest` with what the gateway knows about the caller's apps, under the caller's names."""
+        request = _parse(QueryRequest, payload)
+        scope = await self._scopes.get_scope(member, provider_id)
+        leases = await self._leases.list_scope(scope.scope)
+        names = {name_borrowed_app(lease): lease.app for lease in leases if lease.app in request.apps}
+        names = {name: app for name, app in names.items() if not scope.find_control_refusal(app)}
+        response = (
+            await _query(self._gateways.get(scope.scope.provider_id), request, names) if names else QueryResponse()
+        )
+        return response.model_dump_json(exclude_defaults=True).encode()
+
+    async def describe(self, member: Member, provider_id: str, payload: bytes) -> bytes:
+        """Return the gateway's `TunnelGateway` to a caller that has a lease."""
+        scope = await self._scopes.get_scope(member, provider_id)
+        if not any(lease.is_open for lease in await self._leases.list_scope(scope.scope)):
+            message = f"{member.name} has no lease on node {self._leases.policy.node}."
+            raise Forbidden(message, where=provider_id, hint="Deploy the application again.")
+        return (await self._gateways.get(scope.scope.provider_id).describe_tunnel()).model_dump_json().encode()
+
+    async def remove(self, lease: PeerLease) -> None:
+        """Close the listeners and tunnels of a lease's app, and release their host ports. Idempotent."""
+        name = name_borrowed_app(lease)
+        if await self._store.get_borrowed(name):
+            await self._store.delete_borrowed(name)
+            # Once the change is queued, Envoy gets it as soon as it is back.
+            with suppress(GatewayUnavailable):
+                await self._gateways.get(lease.scope.provider_id).refresh(name)
+        await self._leases.accounting.claim_host_ports(lease, _PORT_HOLDER, ())
+
+    async def _configure_if_leased(self, scope: MemberScope, request: ConfigureRequest) -> ConfigureResponse:
+        if refusal := scope.find_control_refusal(request.app):
+            raise refusal
+        if not any(each.app == request.app and each.is_open for each in await self._leases.list_scope(scope.scope)):
+            return ConfigureResponse()
+        async with scope.hold_lease(request.app) as lease, scope.lock_network(request.app):
+            try:
+                return await self._configure(scope, lease, request)
+            except (ProviderRefused, PortTaken) as error:
+                raise GatewayRefused(error.message, where=error.where, hint=error.hint) from error
+
+    async def _configure(self, scope: MemberScope, lease: PeerLease, request: ConfigureRequest) -> ConfigureResponse:
+        name, gateway = name_borrowed_app(lease), self._gateways.get(lease.scope.provider_id)
+        before = await self._store.get_borrowed(name)
+        if request.epoch < (newest := max(lease.epoch, before.epoch if before else 0)):
+            raise StaleEpoch(
+                f"Epoch {request.epoch} of {lease.app} was superseded by a newer change (epoch {newest}).",
+                where=lease.scope.provider_id,
+                hint=f"Follow the newer change with `iarnet status {lease.app}`.",
+            )
+        if before and (request.epoch, request.version) <= (before.epoch, before.version):
+            return ConfigureResponse(newer_version=before.version)
+        previous = before.traffic if before else AppTraffic()
+        traffic = await self._admit(scope, lease, request, previous) if request.traffic.services else AppTraffic()
+        await self._claim_new_ports(scope, lease, traffic, previous)
+        stored = BorrowedTraffic(
+            name=name,
+            provider_id=lease.scope.provider_id,
+            epoch=request.epoch,
+            version=request.version,
+            traffic=traffic,
+        )
+        await self._store.put_borrowed(stored)
+        try:
+            await gateway.refresh(name)
+        except GatewayRefused as error:
+            await self._store.put_borrowed(stored.model_copy(update={"traffic": previous}))
+            await gateway.refresh(name)
+            await self._leases.accounting.claim_host_ports(lease, _PORT_HOLDER, _list_host_ports(previous))
+            message, where = (text.replace(name, lease.app) for text in (error.message, error.where))
+            raise GatewayRefused(message, where=where, hint=error.hint) from error
+        await self._leases.accounting.claim_host_ports(lease, _PORT_HOLDER, _list_host_ports(traffic))
+        if traffic.links:  # other apps depend on the listeners, so they must outlast a reservation
+            await self._leases.activate(lease.id, lease.epoch)
+        return ConfigureResponse()
+
+    async def _admit(
+        self, scope: MemberScope, lease: PeerLease, request: ConfigureRequest, previous: AppTraffic
+    ) -> AppTraffic:
+        """Return the configuration under this node's names. Raises `GatewayRefused` unless all of it is allowed."""
+        self._refuse(_find_limit_violations(request.traffic))
+        if not scope.partition.shared.info.capabilities.gateway:
+            self._refuse(iter(["services on a provider that has no gateway"]))
+        traffic = _localize(request, lease)
+        if traffic.services != previous.services:
+            network = await self._find_network(scope, lease, traffic)
+            self._refuse(_find_foreign_services(traffic, network))
+            location = {"subnet": network.subnet, "bridge": network.bridge}
+            traffic = traffic.model_copy(
+                update={"services": tuple(s.model_copy(update=location) for s in traffic.services)}
+            )
+        self._refuse(_find_foreign_endpoints(traffic))
+        for service in traffic.services:
+            if service.host_port:
+                self._leases.accounting.require_publishable(service.host_port, service.host_ip)
+        return traffic.model_copy(update={"links": await _locate_links(scope, request.traffic.links)})
+
+    async def _find_network(self, scope: MemberScope, lease: PeerLease, traffic: AppTraffic) -> AppNetwork:
+        count = max(service.address_index for service in traffic.services) + 1
+        return await require_app_networks(scope.partition.provider).ensure_network(lease.app, count)
+
+    async def _claim_new_ports(
+        self, scope: MemberScope, lease: PeerLease, traffic: AppTraffic, previous: AppTraffic
+    ) -> None:
+        """Claim ports in addition to the current ones. Envoy would share a port that it already listens on."""
+        current = _list_host_ports(previous)
+        if not (new := _list_host_ports(traffic) - current):
+            return
+        for port, transport in sorted(new):
+            if not await scope.partition.provider.is_host_port_free(port, transport):
+                raise PortTaken(
+                    f"Host port {port} is in use on node {self._leases.policy.node}.",
+                    where=lease.scope.provider_id,
+                    hint="Let IARNet choose the port with `--set COMPONENT.publish=auto`.",
+                )
+        await self._leases.accounting.claim_host_ports(lease, _PORT_HOLDER, current | new)
+
+    def _refuse(self, violations: Iterator[str]) -> None:
+        if violation := next(violations, None):
+            raise GatewayRefused(
+                f"Node {self._leases.policy.node} does not allow {violation} for a peer.",
+                where="gateway",
+                hint="Remove it, or run the application on one of the deploying node's own providers.",
+            )
+
+
+def name_borrowed_app(lease: PeerLease) -> str:
+    """Return the name of a lease's app on this node's gateway. It has the form of any other app name."""
+    return f"lease-{sha256(lease.id.encode()).hexdigest()[:32]}"
+
+
+def _parse(kind: type[Request], payload: bytes) -> Request:
+    if len(payload) > MAX_REQUEST_BYTES:
+        message = f"The request to the gateway exceeds {MAX_REQUEST_BYTES} bytes."
+        raise PayloadTooLarge(message, where="gateway", hint="Use fewer routes or replicas.")
+    try:
+        return kind.model_validate_json(payload)
+    except ValidationError as error:
+        first = error.errors()[0]
+        raise InvalidInput(
+            f"The request to the gateway is invalid: {first['msg']}.",
+            where=".".join(map(str, first["loc"]))[:200],
+            hint="Run the same version of IARNet on both nodes.",
+        ) from None
+
+
+def _find_limit_violations(traffic: AppTraffic) -> Iterator[str]:
+    """Yield what would cost the shared gateway too much, or could be mistaken for something else."""
+    if len(traffic.services) > _MAX_SERVICES or any(s.address_index >= MAX_NETWORK_SIZE for s in traffic.services):
+        yield f"more than {_MAX_SERVICES} ports or {MAX_NETWORK_SIZE} service addresses"
+    if len(traffic.links) > MAX_RULES:
+        yield f"more than {MAX_RULES} listeners for other applications"
+    if sum(len(service.allowed_sources) for service in traffic.services) > _MAX_SOURCES:
+        yield f"more than {_MAX_SOURCES} allowed sources on all ports together"
+    if len(traffic.routes) > _MAX_ROUTES:
+        yield f"more than {_MAX_ROUTES} routes"
+    if traffic.tunnels and len(traffic.tunnels.participants) > _MAX_PARTICIPANTS:
+        yield f"an application on more than {_MAX_PARTICIPANTS} providers"
+    undeclared = {(e.component, p.port, p.protocol) for e in traffic.all_endpoints for p in e.undeclared_ports}
+    ports = Counter([*(s.component for s in traffic.services), *(component for component, _, _ in undeclared)])
+    if ports.total() > _MAX_SERVICES or sum(ports[e.component] or 1 for e in traffic.all_endpoints) > _MAX_TARGETS:
+        yield f"more than {_MAX_SERVICES} ports, or more than {_MAX_TARGETS} on all instances together"
+    checks = [service.health for service in traffic.services if service.health]
+    if not all(_MIN_DURATION_S <= value <= _MAX_DURATION_S for c in checks for value in (c.interval_s, c.timeout_s)):
+        yield f"a health check whose interval or timeout is below {_MIN_DURATION_S:g} s or above a week"
+    if not all((route.timeout_s or 0) <= _MAX_DURATION_S for route in traffic.routes):
+        yield "a route timeout of more than a week"
+    if any(endpoint.revision is None for endpoint in traffic.all_endpoints):
+        yield "external endpoints"
+    names = [endpoint.instance for endpoint in traffic.all_endpoints]
+    if len({*names}) < len(names) or not all(fullmatch(_ENDPOINT_NAME, name) for name in names):
+        yield "invalid or repeated instance names"
+    if len({(s.component, s.port, s.transport) for s in traffic.services}) < len(traffic.services):
+        yield "repeated services"
+
+
+def _localize(request: ConfigureRequest, lease: PeerLease) -> AppTraffic:
+    """Replace every name that selects an app or a provider. No imported endpoint can then pass as a local one."""
+    app, own, traffic = name_borrowed_app(lease), lease.scope.provider_id, request.traffic
+
+    def rename(endpoint: Endpoint, provider_id: str) -> Endpoint:
+        instance = f"{app}.{endpoint.instance}"
+        return endpoint.model_copy(update={"app": app, "provider_id": provider_id, "instance": instance})
+
+    def name_remote(provider_id: str) -> str:
+        return f"remote.{provider_id[:63]}"
+
+    tunnels = None
+    if traffic.tunnels:
+        by_id = {
+            own if each.provider_id == request.provider_id else name_remote(each.provider_id): each
+            for each in traffic.tunnels.participants
+        }
+        participants = tuple(each.model_copy(update={"provider_id": id}) for id, each in by_id.items())
+        tunnels = AppTunnels(id=f"{lease.scope.origin_id}/{lease.app}", participants=participants)
+    return AppTraffic(
+        services=tuple(service.model_copy(update={"app": app, "provider_id": own}) for service in traffic.services),
+        endpoints=tuple(rename(endpoint, own) for endpoint in traffic.endpoints),
+        routes=tuple(route.model_copy(update={"app": app}) for route in traffic.routes),
+        imported=tuple(rename(endpoint, name_remote(endpoint.provider_id)) for endpoint in traffic.imported),
+        tunnels=tunnels,
+    )
+
+
+async def _locate_links(scope: MemberScope, links: tuple[AppLink, ...]) -> tuple[AppLink, ...]:
+    """Move each link into the network that its source has in the caller's scope, whatever the caller has named.
+
+    A link is dropped if the source has no network or another controller. It must not block the rest of the app.
+    """
+    located = []
+    for link in (link for link in links if not scope.find_control_refusal(link.source)):
+        if network := await require_network_lookup(scope.partition.provider).find_network(link.source):
+            location = {"address": network.addresses[0], "subnet": network.subnet, "bridge": network.bridge}
+            located.append(link.model_copy(update=location))
+    return tuple(located)
+
+
+def _find_foreign_services(traffic: AppTraffic, network: AppNetwork) -> Iterator[str]:
+    for service in traffic.services:
+        if service.address != network.addresses[service.address_index]:
+            yield f"the address {service.address[:50]!r}, which is not a service address of the application,"
+
+
+def _find_foreign_endpoints(traffic: AppTraffic) -> Iterator[str]:
+    """Yield the endpoints that are not in the instances' part of the app's subnet.
+
+    Its first address and its upper half belong to the host (decision 0080). An endpoint's instance may be gone, so
+    the addresses of the current instances can't serve as the list.
+    """
+    subnet = IPv4Network(traffic.services[0].subnet)
+    first, last = subnet[2], next(subnet.subnets())[-1]
+    for endpoint in traffic.endpoints:
+        if (address := _parse_address(endpoint.address)) is None or not first <= address <= last:
+            yield f"the endpoint {endpoint.address[:50]!r}, which is not an instance address of the application,"
+    if not all(_parse_address(endpoint.address) for endpoint in traffic.imported):
+        yield "an endpoint without an IPv4 address"
+
+
+def _parse_address(text: str) -> IPv4Address | None:
+    try:
+        return IPv4Address(text)
+    except ValueError:
+        return None
+
+
+def _list_host_ports(traffic: AppTraffic) -> set[HostPort]:
+    return {(service.host_port, service.transport) for service in traffic.services if service.host_port}
+
+
+async def _query(gateway: Gateway, request: QueryRequest, apps: dict[str, str]) -> QueryResponse:
+    """Query the gateway. `apps` maps the names on this node to the borrower's."""
+
+    def restore_service(name: str) -> str:
+        app, _, rest = name.partition("/")
+        return f"{apps[app]}/{rest}"
+
+    def restore_instance(name: str) -> str | None:
+        app, _, instance = name.partition(".")
+        return instance if app in apps else None
+
+    match request.kind:
+        case "loads":
+            one = request.component and len(apps) == 1
+            loads = await (
+                gateway.endpoint_loads(min(apps), request.component or "") if one else gateway.endpoint_loads()
+            )
+            own = (
+                each.model_copy(update={"instance": n}) for each in loads if (n := restore_instance(each.instance))
+            )
+            return QueryResponse(loads=tuple(own))
+        case "health":
+            results = await gateway.health_check_results()
+            return QueryResponse(health={n: ok for name, ok in results.items() if (n := restore_instance(name))})
+        case "stats":
+            stats = [each for name in apps for each in await gateway.traffic_stats(name)]
+            return QueryResponse(stats=tuple(each.model_copy(update={"app": apps[each.app]}) for each in stats))
+        case "breakers":
+            found = [each for name in apps for each in await gateway.circuit_breakers(name)]
+            return QueryResponse(
+                breakers=tuple(b.model_copy(update={"service": restore_service(b.service)}) for b in found)
+            )
+        case "bind_errors":
+            errors = [item for name in apps for item in (await gateway.service_bind_errors(name)).items()]
+            return QueryResponse(bind_errors={restore_service(service): error for service, error in errors})

@@ -1,0 +1,63 @@
+"""The loop that evaluates the alert rules and queues their notifications (decision 0217)."""
+
+import asyncio
+from collections.abc import Callable
+
+import structlog
+
+from iarnet.errors import StoreUnavailable
+from iarnet.monitoring.alerts.evaluation import evaluate_rules, plan_notifications
+from iarnet.monitoring.alerts.rules import RuleSet
+from iarnet.monitoring.alerts.samples import Observer
+from iarnet.runtime import fault_injection
+from iarnet.store.base import Store
+
+_EVENTS_PER_EVALUATION = 2000
+
+log = structlog.get_logger()
+
+
+class AlertEvaluator:
+    """Evaluates the rules. Several nodes may do so on one store; of two concurrent results, one is discarded."""
+
+    def __init__(self, store: Store, observer: Observer, redact: Callable[[str], str]) -> None:
+        self._store = store
+        self._observer = observer
+        self._redact = redact
+
+    async def run(self, interval_s: float) -> None:
+        """Evaluate at intervals, until cancelled."""
+        # At first only the position in the event log is fixed, because a starting node has more urgent work.
+        step = self._begin
+        while True:
+            try:
+                await step()
+            except StoreUnavailable as error:
+                log.debug("alert evaluation postponed", problem=error.message)
+            except Exception:
+                log.exception("alert evaluation failed")
+            step = self.evaluate
+            await asyncio.sleep(interval_s)
+
+    async def evaluate(self) -> None:
+        """Evaluate all rules once, and store the alerts, their notifications and the last event ID together."""
+        store = self._store
+        state = await store.alerts.load_state()
+        rules = RuleSet(await store.alerts.list_rules())
+        receivers = await store.alert_receivers.list_receivers()
+        events = [
+            each.model_copy(update={"message": self._redact(each.message)})
+            for each in await store.events.list(after=state.event_id, limit=_EVENTS_PER_EVALUATION)
+        ]
+        observation = await self._observer.observe(rules, events, receivers)
+        records = evaluate_rules(rules, state.records, observation)
+        silences = await store.alerts.list_silences()
+        records, notifications = plan_notifications(records, receivers, silences, observation.time)
+        if not events and set(records) == set(state.records):
+            return
+        event_id = events[-1].id if events else state.event_id
+        if await store.alerts.save_state(state, event_id, records, notifications) and notifications:
+            fault_injection.crash_if_fault_armed("alert.queued")
+
+    async def _begin(self) -> None:
+        await self._store.alerts.load_state()

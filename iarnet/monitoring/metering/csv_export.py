@@ -1,0 +1,37 @@
+"""Cost reports as CSV (RFC 4180)."""
+
+import csv
+import io
+from datetime import UTC, datetime
+
+from iarnet.monitoring.metering.reports import CostAmounts, CostReport, CostSubject
+
+_SUBJECT = tuple(CostSubject.model_fields)
+_AMOUNTS = tuple(CostAmounts.model_fields)
+_COLUMNS = ("start", "end", *_SUBJECT, *_AMOUNTS, *(f"owner_{name}" for name in _AMOUNTS))
+
+
+def format_csv(report: CostReport) -> str:
+    """Return a header and one line per row. Every grouping has the same columns, and no line has the total."""
+    text = io.StringIO()
+    writer = csv.writer(text, quoting=csv.QUOTE_NONNUMERIC)
+    writer.writerow(_COLUMNS)
+    period = (_format_time(report.start), _format_time(report.end))
+    for row in report.rows:
+        subject = (_escape_formula(getattr(row, name) or "") for name in _SUBJECT)
+        amounts = (getattr(each, name) if each else "" for each in (row.usage, row.owner_usage) for name in _AMOUNTS)
+        writer.writerow((*period, *subject, *amounts))
+    return text.getvalue()
+
+
+def _format_time(time: datetime) -> str:
+    return time.astimezone(UTC).isoformat().replace("+00:00", "Z")
+
+
+def _escape_formula(text: str) -> str:
+    """Keep a spreadsheet from evaluating text that a peer has chosen (OWASP, "CSV Injection").
+
+    Some locales split fields at semicolons and then ignore the quotes, so separators are replaced as well.
+    """
+    plain = "".join(c if c.isprintable() and c not in ",;" else " " for c in text)
+    return plain if not plain or plain[0].isalnum() else f"'{plain}"

@@ -1,0 +1,1 @@
+"""The order, admission and state transitions of queued work."""

@@ -1,0 +1,410 @@
+"""The discipline of the task queue: which tasks start now, where, and why the others wait (decision 0140)."""
+
+from collections import Counter
+from collections.abc import Iterable, Mapping, Sequence
+from functools import cached_property
+from typing import NamedTuple
+
+from iarnet.errors import InsufficientCapacity
+from iarnet.models.claim_state import ClaimState
+from iarnet.models.lease import Lease
+from iarnet.models.placement import PlacementDemand, ProviderRejection
+from iarnet.models.pod_limits import find_user_refusal
+from iarnet.models.project import DEFAULT_PROJECT
+from iarnet.models.provider import ProviderState
+from iarnet.models.quantity import format_milli_units, format_size
+from iarnet.models.resources import Capacity, Resources
+from iarnet.models.task import Task, TaskAttempt, TaskKind, TaskSpec
+from iarnet.models.task_queue import QueueSnapshot
+from iarnet.scheduling.placement.affinity import build_array_name, qualify_terms
+from iarnet.scheduling.placement.capacity import allocatable_resources, group_by_ledger
+from iarnet.scheduling.placement.devices import describe_device_shortage, mark_used, release_devices
+from iarnet.scheduling.placement.filters import find_provider_rejection, without_cordon
+from iarnet.scheduling.placement.placer import Booking, Placer
+from iarnet.scheduling.placement.provider_ranks import Ranking, rank_providers
+from iarnet.scheduling.queue.fair_share import FairOrder, QuotaGate, group_units
+from iarnet.scheduling.queue.preemption import PreemptionPlanner
+
+_EXPLAINED_PROVIDERS = 3
+_BEHIND_OTHERS = "Waiting for capacity, behind tasks that have a higher priority or were submitted earlier."
+_BEHIND_PROJECTS = "Waiting for capacity, behind earlier or higher priority work, or projects with a smaller share."
+
+
+class QueueDecision(NamedTuple):
+    """A task starts on `provider_id`, or waits for the `reason`.
+
+    Attributes:
+        awaited: The providers that borrowers must leave to it.
+        held: The providers that it keeps later tasks off.
+        victims: The leases to preempt for it. For a gang, the first member's decision has them all.
+        owners: The peers' providers whose owners are to be asked to preempt for it, in this order.
+        awaits_quota: It waits for its project's quota, so the providers have not been looked at.
+    """
+
+    task_id: str
+    provider_id: str = ""
+    reason: str = ""
+    awaited: frozenset[str] = frozenset()
+    victims: tuple[Lease, ...] = ()
+    owners: tuple[str, ...] = ()
+    held: frozenset[str] = frozenset()
+    awaits_quota: bool = False
+
+
+def order_queue(tasks: Sequence[Task]) -> list[Task]:
+    """Sort tasks, given in the order of their submission, by priority and then age."""
+    return sorted(tasks, key=lambda task: -task.spec.priority)
+
+
+def build_task_demand(
+    spec: TaskSpec, array: str = "", claim: ClaimState | None = None, project: str = DEFAULT_PROJECT
+) -> PlacementDemand:
+    """Return the requirements of a task or a claim for placement. `array` is the result of `build_array_name`."""
+    constraints, names = spec.placement, qualify_terms(project, filter(None, [spec.name]))
+    if constraints.affinity or constraints.anti_affinity:
+        terms = {key: qualify_terms(project, getattr(constraints, key)) for key in ("affinity", "anti_affinity")}
+        constraints = constraints.model_copy(update=terms)
+    return PlacementDemand(
+        component="claim" if claim else "task",
+        names=tuple(filter(None, (*names, array))),
+        array=array,
+        resources=spec.resources.to_resources(),
+        devices=spec.devices,
+        workload=spec.type,
+        needs_disk_limit=spec.resources.storage_bytes > 0,
+        container_options=("bandwidth_bps",) if spec.resources.bandwidth_bps else (),
+        needs_publish=bool(spec.ports),
+        needs_port_forwarding=bool(claim and claim.options.ports),
+        needs_task_files=spec.uses_files,
+        needs_secrets=bool(spec.secrets),
+        constraints=constraints,
+        pod_refusal=refusal.describe() if (refusal := find_user_refusal(spec.user)) else "",
+    )
+
+
+def plan_dispatch(snapshot: QueueSnapshot) -> list[QueueDecision]:
+    """Decide for each queued task, in the order of the queue. The members of a gang are decided together.
+
+    A task that fits nowhere preempts lower priorities if it then fits. Otherwise it keeps later tasks off the
+    providers where it will fit once the running tasks have ended, so small tasks cannot starve a large one. They may
+    still start anywhere else. The providers of one machine count as one.
+
+    Projects take turns as `FairOrder` describes. A task that its project's quota does not admit neither preempts nor
+    keeps other projects off a provider.
+    """
+    planner = _QueuePlanner(snapshot)
+    decisions = [decision for members in planner.order for decision in planner.decide(members)]
+    chosen = planner.finish()
+    return [each._replace(provider_id=chosen.get(each.task_id, "")) for each in decisions]
+
+
+class _QueuePlanner:
+    """The capacity and the slots that one pass has handed out. `members` is always a single task or a gang."""
+
+    def __init__(self, snapshot: QueueSnapshot) -> None:
+        usable = [state for state in snapshot.providers if not state.info.adopted_origin_id]
+        assumed = [*map(assume_peer_limit, usable)]
+        is_shared = len({task.project for task in snapshot.queued}) > 1
+        totals = _sum_capacity(assumed) if is_shared else Resources()
+        self.order = FairOrder(group_units(order_queue(snapshot.queued)), snapshot, totals)
+        self._behind_others = _BEHIND_PROJECTS if is_shared else _BEHIND_OTHERS
+        self._quotas = QuotaGate(snapshot.active, snapshot.accounts)
+        self._snapshot = snapshot
+        self._placer = Placer(assumed, snapshot.context)
+        self._preemptions = PreemptionPlanner(snapshot, self._placer)
+        self._pools = group_by_ledger(usable)
+        self._peers = {state.info.id for state in usable if state.info.node_id}
+        self._usable = usable
+        self._slots = snapshot.max_concurrent - sum(task.needs_slot for task in snapshot.active)
+        self._bookings: dict[str, Booking] = {}
+        self._demands: dict[tuple[str, str, bool, bool], tuple[PlacementDemand, str]] = {}
+        self._reasons: dict[tuple[str, int, str], str] = {}
+        # Later tasks start on neither of these, but may preempt where an earlier one has been promised room.
+        self._held: set[str] = set()
+        self._promised: set[str] = set()
+        self._open_to_borrowers: set[str] = set()
+
+    def decide(self, members: Sequence[Task]) -> list[QueueDecision]:
+        """Return a decision for each member. `finish` has the providers of those that start."""
+        first = self._decide_unit(members)
+        return [first, *(QueueDecision(task.id, reason=first.reason) for task in members[1:])]
+
+    def finish(self) -> dict[str, str]:
+        """Return the provider of each task that starts, by task ID."""
+        if not self._promised:  # a task could move into the room that victims leave
+            self._placer.improve()
+        return {id: booking.provider_id for id, booking in self._bookings.items()}
+
+    def _decide_unit(self, members: Sequence[Task]) -> QueueDecision:
+        task = members[0]
+        if reason := self._quotas.find_obstacle(members):
+            return QueueDecision(task.id, reason=reason, awaits_quota=True)
+        if reason := self._snapshot.deferred.get(task.id) or self._find_queue_obstacle(members):
+            return QueueDecision(task.id, reason=reason)
+        demand, shape = self._get_demand(task)
+        # Free capacity and a project's priorities only shrink during a pass, so a misfit needs no second look.
+        key = (shape, len(members), task.project)
+        if key in self._reasons and task.id not in self._snapshot.nominations:
+            return QueueDecision(task.id, reason=self._reasons[key])
+        decision = self._start(members, demand) or self._preempt(members, demand)
+        if decision is None:
+            return self._wait(members, demand, key)
+        self._slots -= task.needs_slot * len(members)
+        self._quotas.charge(members)
+        self.order.charge(members)
+        return decision
+
+    def _get_demand(self, task: Task) -> tuple[PlacementDemand, str]:
+        """Return a task's demand and its JSON. Equal specs share them, which also spares the placer a lookup."""
+        array, claim = build_array_name(task), task.claim
+        key = (
+            task.project + task.spec.model_dump_json(),
+            array,
+            claim is not None,
+            bool(claim and claim.options.ports),
+        )
+        if key not in self._demands:
+            demand = build_task_demand(task.spec, array, claim, task.project)
+            self._demands[key] = demand, demand.model_dump_json()
+        return self._demands[key]
+
+    @cached_property
+    def _drained(self) -> dict[str, ProviderState]:
+        """The states without running tasks. A peer keeps its last reported share: others may hold the rest."""
+        return {s.info.id: _without_tasks(s, self._pools[s.info.id], self._snapshot) for s in self._usable}
+
+    def _find_queue_obstacle(self, members: Sequence[Task]) -> str:
+        limit, size = self._snapshot.max_concurrent, len(members)
+        if size < len(members[0].gang):
+            return "Waiting for the other members of its gang to stop."
+        if not members[0].needs_slot or size <= self._slots:
+            return ""
+        if size == 1:
+            return f"Waiting for a slot: tasks.max_concurrent is {limit}, and all slots are in use."
+        if size <= limit:  # later tasks must not take the slots that become free
+            self._slots = 0
+        return f"Waiting for {size} slots for its gang: tasks.max_concurrent is {limit}, and too few are free."
+
+    def _start(self, members: Sequence[Task], demand: PlacementDemand) -> QueueDecision | None:
+        """Book a provider for every member, or for none."""
+        # While a peer is asked, another task could take what the victims free.
+        closed = self._held | self._promised | (self._peers if self._preemptions.has_victims(members[0]) else set())
+        bookings: dict[str, Booking] = {}
+        counts: dict[str, int] = {}
+        for task in members:
+            excluded = frozenset((*closed, *self._list_refusals(task, counts)))
+            if not (booking := self._placer.place(demand, excluded, name=task.id)):
+                for each in bookings.values():
+                    self._placer.release(each)
+                return None
+            if task.gang:  # a move could exceed what an owner has room for
+                booking.excluded = None
+            bookings[task.id] = booking
+            counts[booking.provider_id] = counts.get(booking.provider_id, 0) + 1
+        self._bookings |= bookings
+        return QueueDecision(members[0].id)
+
+    def _preempt(self, members: Sequence[Task], demand: PlacementDemand) -> QueueDecision | None:
+        """Make room on this node's providers, unless an owner is already making room."""
+        task = members[0]
+        peer = self._snapshot.nominations.get(task.id, "")
+        if peer in self._peers - self._held and self._may_ask(task, peer):
+            self._promised.add(peer)
+            return QueueDecision(task.id, reason=_describe_preemption([peer]), owners=(peer,), held=frozenset([peer]))
+        if not (plan := self._preemptions.plan(members, demand, {*self._held, *self._list_refusals(task)})):
+            return None
+        awaited = self._add_siblings(plan.provider_ids)
+        self._promised |= awaited
+        reason = _describe_preemption(plan.provider_ids)
+        return QueueDecision(task.id, reason=reason, awaited=awaited, victims=plan.victims, held=awaited)
+
+    def _wait(self, members: Sequence[Task], demand: PlacementDemand, key: tuple[str, int, str]) -> QueueDecision:
+        task, ranking, closed = members[0], self._placer.rank(demand), self._held | self._promised
+        future = self._find_future_providers(demand, len(members))
+        if future and future <= closed:
+            reason = self._behind_others
+        elif task.gang:
+            reason = self._explain_gang_wait(members, demand)
+        else:
+            reason = _explain_wait(ranking, self._list_refusals(task))
+        self._reasons[key] = self._behind_others if future else reason
+        self._held |= future
+        if future:
+            self.order.charge(members)
+        # An owner cannot know that the rest of a gang will fit elsewhere.
+        peers = () if task.gang else (id for id in ranking.suitable if id in self._peers and id not in closed)
+        owners = tuple(id for id in peers if self._may_ask(task, id))
+        owners = owners if owners and self._quotas.allow_request(members) else ()
+        awaited = future - self._open_to_borrowers
+        return QueueDecision(task.id, reason=reason, awaited=awaited, owners=owners, held=future)
+
+    def _may_ask(self, task: Task, peer: str) -> bool:
+        """Return whether an owner, which knows no projects, could choose only victims that the task outranks."""
+        return not self._preemptions.has_protected_work(task, self._pools[peer])
+
+    def _find_future_providers(self, demand: PlacementDemand, size: int) -> frozenset[str]:
+        """Return the providers that a task or a gang can use once the running tasks have ended."""
+        fitting = [
+            state
+            for id, state in self._drained.items()
+            if not (find_provider_rejection([demand], state) or self._placer.is_avoided(demand, id))
+        ]
+        future = self._add_siblings(state.info.id for state in fitting)
+        if size > 1 and _count_placeable(demand, [s for s in fitting if not s.info.node_id], size) < size:
+            if _count_placeable(demand, fitting, size) < size:
+                return frozenset()
+            # Otherwise two nodes could refuse each other's gangs forever (decision 0160).
+            self._open_to_borrowers |= future
+        return future
+
+    def _explain_gang_wait(self, members: Sequence[Task], demand: PlacementDemand) -> str:
+        """Place as many members as possible, and say what hinders the next one."""
+        bookings, counts, closed = list[Booking](), Counter[str](), self._held | self._promised
+        for task in members:
+            if booking := self._placer.place(demand, frozenset((*closed, *self._list_refusals(task, counts)))):
+                bookings.append(booking)
+                counts[booking.provider_id] += 1
+        obstacle = _explain_wait(self._placer.rank(demand), self._list_refusals(members[0], counts))
+        for each in bookings:
+            self._placer.release(each)
+        return f"{obstacle} Its gang starts as a whole, and {len(bookings)} of {len(members)} members fit."
+
+    def _list_refusals(self, task: Task, placed: Mapping[str, int] | None = None) -> dict[str, str]:
+        """Return the reasons of the providers that refuse a task beside the `placed` members of its gang."""
+        counts = placed or {}
+        covering = (r for r in self._snapshot.refusals if r.covers(task.spec, counts.get(r.provider_id, 0) + 1))
+        return {refusal.provider_id: refusal.reason for refusal in covering}
+
+    def _add_siblings(self, provider_ids: Iterable[str]) -> frozenset[str]:
+        return frozenset(sibling for id in provider_ids for sibling in self._pools[id])
+
+
+def assume_peer_limit(state: ProviderState) -> ProviderState:
+    """Return a peer's provider as if this node were its only user, and any other provider unchanged.
+
+    What a peer has reported as free is seconds old, so its owner is asked for each task instead (decision 0145).
+    """
+    if (limit := state.info.peer_limit) is None:
+        return state
+    capacity = Capacity(total=limit, used=Resources(), available=limit, devices=mark_used(state.capacity.devices, ()))
+    peer_usage = limit.minus(allocatable_resources(state))
+    return state.model_copy(update={"capacity": capacity, "managed_usage": Resources(), "peer_usage": peer_usage})
+
+
+def require_possible_fit(
+    spec: TaskSpec, providers: Sequence[ProviderState], kind: TaskKind = "task", claim: ClaimState | None = None
+) -> None:
+    """Raise `InsufficientCapacity` with the nearest fit if no provider could run a task even if it were idle."""
+    demand = build_task_demand(spec, claim=claim)
+    idle = [_make_idle(assume_peer_limit(without_cordon(s))) for s in providers if not s.info.adopted_origin_id]
+    ranking = rank_providers([demand], idle)
+    if ranking.scores and spec.gang and (count := _count_placeable(demand, idle, spec.count)) < spec.count:
+        raise InsufficientCapacity(
+            f"The gang can never fit. Even when they are idle, the providers have room for {count} of its "
+            f"{spec.count} members.",
+            where="count",
+            hint="Use fewer or smaller members, or add a provider.",
+        )
+    if ranking.scores:
+        return
+    subject = f"{kind.capitalize()} {spec.name}" if spec.name else f"The {kind}"
+    if too_small := [s for s in idle if ranking.get_rejecting_filter(s.info.id) == "resources"]:
+        nearest = min(too_small, key=lambda s: (_measure_shortfall(demand.resources, s), -_count_devices(demand, s)))
+        reason = next(r.reason for r in ranking.rejections if r.provider_id == nearest.info.id)
+        raise InsufficientCapacity(
+            f"{subject} can never fit. The nearest fit is {nearest.info.id}, even when it is idle: {reason}.",
+            where="resources",
+            hint=_suggest_request(demand, nearest),
+        )
+    detail = _describe_rejections(ranking.closest_rejections) or f"none runs workloads of type {spec.type}"
+    raise InsufficientCapacity(
+        f"{subject} can run on no provider: {detail}.",
+        where="placement",
+        hint=f"Change the {kind}, or add a provider. See `iarnet providers ls` and `iarnet doctor`.",
+    )
+
+
+def _sum_capacity(states: Iterable[ProviderState]) -> Resources:
+    by_ledger = {state.info.ledger_key: state.capacity.total for state in states if state.status == "active"}
+    return sum(by_ledger.values(), Resources())
+
+
+def _count_placeable(demand: PlacementDemand, states: Sequence[ProviderState], limit: int) -> int:
+    placer = Placer(states)
+    return sum(placer.place(demand) is not None for _ in range(limit))
+
+
+def _without_tasks(state: ProviderState, pool: Sequence[str], snapshot: QueueSnapshot) -> ProviderState:
+    """Return a provider's state once the running tasks have ended. Claims and allocations stay, like applications."""
+    counted = [task for task in snapshot.active if not task.spec.allocation and (task.needs_slot or task.is_ending)]
+    own = [task.spec.resources.to_resources() for task in counted if task.attempts[-1].provider_id in pool]
+    borrowed = [each for each in snapshot.borrowed if not each.is_claim or each.preemption]
+    held = sum((*own, *(each.resources for each in borrowed if each.provider_id in pool)), Resources())
+    if state.granted:
+        attempts = (task.attempts[-1] for task in counted)
+        holders: tuple[TaskAttempt | Lease, ...] = (*attempts, *borrowed)
+        state = release_devices(
+            state, (g for each in holders if each.provider_id == state.info.id for g in each.devices)
+        )
+    return state.model_copy(update={"reserved": state.reserved.minus(held)})
+
+
+def _make_idle(state: ProviderState) -> ProviderState:
+    # Like a provider that is unreachable, an unhealthy device may recover.
+    devices = tuple(
+        each.model_copy(update={"health": "healthy", "used_millis": 0}) for each in state.capacity.devices
+    )
+    capacity = state.capacity.model_copy(
+        update={"used": Resources(), "available": state.capacity.total, "devices": devices}
+    )
+    machines = tuple(machine.model_copy(update={"requested": {}}) for machine in capacity.machines)
+    idle = {"reserved": Resources(), "granted": (), "managed_usage": Resources(), "status": "active"}
+    return state.model_copy(update=idle | {"capacity": capacity.model_copy(update={"machines": machines})})
+
+
+def _list_shortages(needed: Resources, state: ProviderState) -> list[tuple[str, int, int]]:
+    """Return the kind, the need and the total of each resource of which a provider has too little."""
+    total, unknown = state.capacity.total, state.capacity.unknown
+    return [(k, n, getattr(total, k)) for k, n in needed if k not in unknown and n > getattr(total, k)]
+
+
+def _measure_shortfall(needed: Resources, state: ProviderState) -> float:
+    return sum(1 - total / need for _, need, total in _list_shortages(needed, state))
+
+
+def _count_devices(demand: PlacementDemand, state: ProviderState) -> int:
+    return sum(device.kind in demand.devices.counts for device in state.capacity.devices)
+
+
+def _suggest_request(demand: PlacementDemand, state: ProviderState) -> str:
+    lacks_gpus = demand.resources.gpu_millis and not state.capacity.total.gpu_millis
+    if lacks_gpus or (not _list_shortages(demand.resources, state) and describe_device_shortage([demand], state)):
+        return "Request devices that `iarnet gpus` lists. If one is missing there, run `iarnet doctor` on its node."
+    return f"Request at most {_describe_room(demand.resources, state)}, or add a larger provider."
+
+
+def _describe_room(needed: Resources, state: ProviderState) -> str:
+    amounts = (
+        f"{(format_milli_units if kind.endswith('millis') else format_size)(total)} of {kind.partition('_')[0]}"
+        for kind, _, total in _list_shortages(needed, state)
+    )
+    return " and ".join(amounts) or "what one of its machines has"
+
+
+def _describe_preemption(provider_ids: Iterable[str]) -> str:
+    return f"Waiting for capacity: preempted work is stopping on {', '.join(sorted(set(provider_ids)))}."
+
+
+def _explain_wait(ranking: Ranking, refusals: Mapping[str, str]) -> str:
+    refused = [
+        ProviderRejection(provider_id=id, filter="owner", reason=refusals[id].removesuffix("."))
+        for id in ranking.eligible
+        if id in refusals
+    ]
+    shortages_first = sorted(ranking.closest_rejections, key=lambda rejection: rejection.filter != "resources")
+    return f"Waiting for capacity: {_describe_rejections([*refused, *shortages_first]) or 'there is no provider'}."
+
+
+def _describe_rejections(rejections: Sequence[ProviderRejection]) -> str:
+    relevant = [each for each in rejections if each.filter != "workload"]
+    return "; ".join(f"{each.provider_id}: {each.reason}" for each in relevant[:_EXPLAINED_PROVIDERS])
