@@ -16,7 +16,7 @@ from iarnet.models.peer_feed import (
     PeerTableSize,
     SyncProvidersInput,
 )
-from iarnet.store.base import PeerRepository
+from iarnet.store.interfaces.peers import PeerRepository
 
 _HEARTBEAT_INTERVAL_S = 1.0
 # Changes that arrive during this pause share a signal, which bounds the history's growth while a network churns.

@@ -13,7 +13,7 @@ from api.streaming.change_feed import ChangeFeed, Subscription
 from api.streaming.notice_filter import NoticeFilter
 from iarnet.errors import StoreUnavailable
 from iarnet.models.base import AppName
-from iarnet.store.base import EventRepository
+from iarnet.store.interfaces.apps import EventRepository
 
 router = APIRouter(prefix="/api/v1", tags=["events"])
 

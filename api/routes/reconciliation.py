@@ -17,7 +17,7 @@ from iarnet.models.access import Resource
 from iarnet.models.base import Value
 from iarnet.models.provider import ProviderState
 from iarnet.models.reconciliation import ProviderDriftReport, ReconcileRequest
-from iarnet.store.base import ProviderRepository
+from iarnet.store.interfaces.providers import ProviderRepository
 
 router = APIRouter(prefix="/api/v1/reconciliation", tags=["providers"])
 

@@ -31,7 +31,8 @@ from iarnet.errors import (
 from iarnet.models.base import Value
 from iarnet.models.project import is_visible
 from iarnet.models.traffic import CircuitBreakerStatus, Route, Service
-from iarnet.store.base import Store, TrafficRepository
+from iarnet.store.base import Store
+from iarnet.store.interfaces.traffic import TrafficRepository
 from iarnet.traffic.gateway.base import Gateway
 
 router = APIRouter(prefix="/api/v1/communication", tags=["communication"])

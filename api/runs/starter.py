@@ -38,8 +38,8 @@ from iarnet.models.workflow_io import (
     StartedWorkflow,
 )
 from iarnet.runtime import fault_injection
-from iarnet.store.base import DeploymentRepository
-from iarnet.store.project_repository import ProjectRepository
+from iarnet.store.interfaces.deployments import DeploymentRepository
+from iarnet.store.interfaces.projects import ProjectRepository
 
 _APP_ATTRIBUTE = SearchAttributeKey.for_keyword("IarnetApp")
 _CAUSE_ATTRIBUTE = SearchAttributeKey.for_keyword("IarnetCause")

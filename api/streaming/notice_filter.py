@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from iarnet.models.access import Action, Principal, ResourceKind
 from iarnet.models.change_notice import ChangeBatch, ChangeNotice
 from iarnet.models.project import ProjectFilter, is_visible
-from iarnet.store.project_repository import ProjectRepository
+from iarnet.store.interfaces.projects import ProjectRepository
 
 # The action that reads each kind of subject, and the kind of resource through which the subject has a project.
 _READERS: dict[str, tuple[Action, ResourceKind | None]] = {

@@ -10,7 +10,7 @@ from api.schemas.requests import DomainBody
 from iarnet.errors import InvalidInput
 from iarnet.models.base import AppName, ComponentName, Timestamp, Value
 from iarnet.models.domains import Certificate, CertificateKind, Domain
-from iarnet.store.base import DomainRepository
+from iarnet.store.interfaces.traffic import DomainRepository
 
 _EXPIRY_WARNING = timedelta(days=14)
 

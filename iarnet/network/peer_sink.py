@@ -8,7 +8,7 @@ import structlog
 
 from iarnet.errors import StoreUnavailable
 from iarnet.models.network import Peer
-from iarnet.store.base import PeerRepository
+from iarnet.store.interfaces.peers import PeerRepository
 
 CONFIRMATION_TIMEOUT_S = 90.0
 """How long a peer from before a restart may stay silent: three exchanges at the default interval."""

@@ -22,8 +22,8 @@ from sqlalchemy import (
 
 from iarnet.models.access import UNKNOWN_ACTOR
 from iarnet.models.audit import EMPTY_LOG, AuditCheckpoint, AuditEntry, AuditFilter, AuditRecord
-from iarnet.store.audit_repository import LinkEntries
 from iarnet.store.database import Database
+from iarnet.store.interfaces.audit import LinkEntries
 from iarnet.store.tables import audit_queue, audit_records
 
 _EPOCH, _MICROSECOND = datetime(1970, 1, 1, tzinfo=UTC), timedelta(microseconds=1)

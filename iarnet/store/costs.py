@@ -46,8 +46,8 @@ from iarnet.models.cost import (
     to_milliseconds,
 )
 from iarnet.store.base import Clock
-from iarnet.store.cost_repository import MAX_SUMS
 from iarnet.store.database import Database
+from iarnet.store.interfaces.costs import MAX_SUMS
 from iarnet.store.metering import clean_name, sum_monthly_spend
 from iarnet.store.statements import select_rows
 from iarnet.store.tables import open_usage_records, owner_usage_records, peers, usage_records

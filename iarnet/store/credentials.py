@@ -10,10 +10,10 @@ from iarnet.errors import Conflict, Unauthorized
 from iarnet.models.user import Credential, CredentialAccess, SigningKey
 from iarnet.store.base import Clock
 from iarnet.store.database import Database
+from iarnet.store.interfaces.users import RefreshHashes
 from iarnet.store.role_bindings import read_principal
 from iarnet.store.statements import delete_rows, select_rows
 from iarnet.store.tables import credentials, signing_keys, users
-from iarnet.store.user_repository import RefreshHashes
 from iarnet.store.users import find_user_row, require_user_row
 
 MAX_API_TOKENS_PER_USER = 100

@@ -17,9 +17,9 @@ from iarnet.store.app_names import assign_lease_projects, filter_by_project, req
 from iarnet.store.base import Clock
 from iarnet.store.database import Database
 from iarnet.store.events import insert_events
+from iarnet.store.interfaces.quotas import ProjectHoldings
 from iarnet.store.metering import sum_monthly_spend
 from iarnet.store.quota_checks import read_project_leases, read_spend, read_unreachable, require_quotas
-from iarnet.store.quota_repository import ProjectHoldings
 from iarnet.store.statements import delete_rows, upsert_row
 from iarnet.store.tasks import mark_tasks
 

@@ -11,7 +11,7 @@ from iarnet.models.task_queue import TaskAssignment
 from iarnet.scheduling.queue.allocation_lifecycle import end_overdue_request, fail_without_allocation, has_expired
 from iarnet.scheduling.queue.allocations import find_member_obstacle
 from iarnet.scheduling.queue.task_queue import order_queue
-from iarnet.store.base import TaskRepository
+from iarnet.store.interfaces.tasks import TaskRepository
 
 _BEHIND_OTHERS = "Waiting for its allocation, behind tasks that have a higher priority or were submitted earlier."
 _NO_SLOT = "Waiting for a slot: all of tasks.max_concurrent are in use."

@@ -12,8 +12,9 @@ from iarnet.models.task import Task, TaskLogLine
 from iarnet.providers.base import Provider
 from iarnet.scheduling.queue.task_lifecycle import list_task_secrets
 from iarnet.secrets.base import SecretStore, extend_redactor
-from iarnet.store.app_log_repository import AppLogRepository
-from iarnet.store.base import Clock, TaskLogRepository
+from iarnet.store.base import Clock
+from iarnet.store.interfaces.app_logs import AppLogRepository
+from iarnet.store.interfaces.tasks import TaskLogRepository
 
 _MAX_BATCH_LINES = 1000
 _MAX_LINES_PER_INSTANT = 1000

@@ -14,7 +14,7 @@ from iarnet.models.provider import ProviderInfo, ProviderState
 from iarnet.models.task import Task, TaskSpec
 from iarnet.models.task_queue import ProviderRefusal, TaskAssignment
 from iarnet.scheduling.queue.task_queue import assume_peer_limit
-from iarnet.store.base import TaskRepository
+from iarnet.store.interfaces.tasks import TaskRepository
 from iarnet.tasks.base import TaskReservations
 
 _MAX_WAITS_PER_PROVIDER = 8

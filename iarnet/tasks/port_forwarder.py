@@ -18,7 +18,7 @@ from iarnet.providers.base import Providers
 from iarnet.providers.capabilities import require_port_forwarding
 from iarnet.providers.port_relay import SocketStream, relay_connection
 from iarnet.scheduling.queue.claim_lifecycle import get_claim_state
-from iarnet.store.base import TaskRepository
+from iarnet.store.interfaces.tasks import TaskRepository
 
 # A member may have 256 open calls on another, and supervising its tasks and claims there needs up to 100 of them.
 _MAX_CONNECTIONS_PER_PROVIDER = 128

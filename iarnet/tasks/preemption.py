@@ -14,7 +14,8 @@ from iarnet.models.task import Task
 from iarnet.models.task_queue import QueueSnapshot
 from iarnet.runtime import fault_injection
 from iarnet.scheduling.queue.task_queue import QueueDecision
-from iarnet.store.base import Clock, TaskRepository
+from iarnet.store.base import Clock
+from iarnet.store.interfaces.tasks import TaskRepository
 from iarnet.tasks.base import TaskReservations
 
 _REQUEST_INTERVAL_S = NOMINATION_S / 3

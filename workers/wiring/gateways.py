@@ -11,7 +11,8 @@ from iarnet.errors import GatewayRefused
 from iarnet.models.provider import LOCAL_PROVIDER_ID
 from iarnet.network.base import PeerCalls
 from iarnet.secrets.base import SecretStore
-from iarnet.store.base import Store, TrafficRepository
+from iarnet.store.base import Store
+from iarnet.store.interfaces.traffic import TrafficRepository
 from iarnet.traffic.gateway.base import Gateway
 from iarnet.traffic.gateway.envoy.process.paths import EnvoyPaths, prepare_envoy_paths
 from iarnet.traffic.gateway.lazy import LazyGateway

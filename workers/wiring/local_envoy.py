@@ -6,7 +6,8 @@ from typing import Any
 
 from iarnet.config.settings import Settings
 from iarnet.secrets.base import SecretStore
-from iarnet.store.base import Store, TrafficRepository
+from iarnet.store.base import Store
+from iarnet.store.interfaces.traffic import TrafficRepository
 from iarnet.traffic.gateway.envoy.config import access_log
 from iarnet.traffic.gateway.envoy.config.virtual_hosts import IngressConfig
 from iarnet.traffic.gateway.envoy.domains import IngressDomainSync

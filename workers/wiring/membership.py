@@ -12,7 +12,7 @@ from iarnet.config.settings import Settings
 from iarnet.errors import StoreUnavailable
 from iarnet.models.app import AppEvent
 from iarnet.network.membership.service import Membership
-from iarnet.store.base import EventRepository
+from iarnet.store.interfaces.apps import EventRepository
 
 _EVENT_FLUSH_TIMEOUT_S = 2.0
 log = structlog.get_logger()

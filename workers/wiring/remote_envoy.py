@@ -8,7 +8,8 @@ from iarnet.config.settings import Settings
 from iarnet.errors import IarnetError
 from iarnet.providers.docker.gateway_container import GatewayContainer
 from iarnet.secrets.base import SecretStore
-from iarnet.store.base import Store, TrafficRepository
+from iarnet.store.base import Store
+from iarnet.store.interfaces.traffic import TrafficRepository
 from iarnet.traffic.gateway.envoy.config import access_log
 from iarnet.traffic.gateway.envoy.config.virtual_hosts import IngressConfig
 from iarnet.traffic.gateway.envoy.domains import IngressDomainSync

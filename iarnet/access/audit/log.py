@@ -15,7 +15,7 @@ from iarnet.errors import IarnetError
 from iarnet.models.access import SYSTEM_ACTOR
 from iarnet.models.audit import AuditCheckpoint, AuditEntry, AuditFilter, AuditRecord, AuditVerification
 from iarnet.runtime.rate_limit import RateLimit, get_address_key
-from iarnet.store.audit_repository import AuditRepository
+from iarnet.store.interfaces.audit import AuditRepository
 
 INTENT_TIMEOUT = timedelta(minutes=1)
 """How long a request has to record its result before its intent is sealed with the outcome `unknown`."""

@@ -11,7 +11,7 @@ from iarnet.config.auth import MAX_SESSION_LIFETIME_S
 from iarnet.errors import NotFound
 from iarnet.secrets.base import SecretStore
 from iarnet.store.base import Clock
-from iarnet.store.user_repository import CredentialRepository
+from iarnet.store.interfaces.users import CredentialRepository
 
 ALGORITHM = "HS256"
 ISSUER = "iarnet"

@@ -9,7 +9,7 @@ import secrets
 from hashlib import sha256
 from typing import NamedTuple
 
-from iarnet.store.user_repository import RefreshHashes
+from iarnet.store.interfaces.users import RefreshHashes
 
 TEMPORAL_KEY_PREFIX = "iarnet_temporal_"
 ID_PATTERN = r"[0-9a-f]{16}"

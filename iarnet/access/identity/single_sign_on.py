@@ -19,7 +19,7 @@ from iarnet.config.auth import OidcSettings
 from iarnet.errors import Unauthorized
 from iarnet.models.user import MAX_GROUPS, OIDC_NAME_PREFIX
 from iarnet.store.base import Clock
-from iarnet.store.user_repository import UserRepository
+from iarnet.store.interfaces.users import UserRepository
 
 CONSOLE_CALLBACK_PATH = "/ui/sign-in/callback"
 _STATE_AUDIENCE = "iarnet-oidc-state"

@@ -15,7 +15,7 @@ from iarnet.models.quota import QuotaStatus
 from iarnet.models.task import ACTIVE_STATES
 from iarnet.models.workload import TASK_APP
 from iarnet.store.base import Clock, Store
-from iarnet.store.quota_repository import ProjectHoldings
+from iarnet.store.interfaces.quotas import ProjectHoldings
 
 RECLAIM_EVENT_KIND = "quota.reclaimed"
 

@@ -8,7 +8,7 @@ from pathlib import Path, PurePosixPath
 from iarnet.errors import Forbidden, InvalidInput, NotFound
 from iarnet.sources.base import SourceStore, SourceTree
 from iarnet.sources.directory_tree import DirectoryTree
-from iarnet.store.base import RevisionRepository
+from iarnet.store.interfaces.deployments import RevisionRepository
 
 _WHERE = "project_path"
 _BARE_REPOSITORY_SUFFIX = ".git"

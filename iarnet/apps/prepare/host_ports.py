@@ -13,8 +13,8 @@ from iarnet.planning.publish_policy import PublishPolicy
 from iarnet.providers.base import Provider
 from iarnet.providers.capabilities import require_host_ports
 from iarnet.runtime import fault_injection
-from iarnet.store.base import ResourceLedger
-from iarnet.store.project_repository import ProjectRepository
+from iarnet.store.interfaces.placements import ResourceLedger
+from iarnet.store.interfaces.projects import ProjectRepository
 
 _GATEWAY_HOLDER = ("@gateway", "")
 

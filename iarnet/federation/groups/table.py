@@ -7,7 +7,7 @@ import structlog
 
 from iarnet.errors import AlreadyExists, NotFound
 from iarnet.models.group import GroupEntry, GroupRecord
-from iarnet.store.group_repository import GroupRepository
+from iarnet.store.interfaces.groups import GroupRepository
 
 log = structlog.get_logger()
 

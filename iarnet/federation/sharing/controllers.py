@@ -4,7 +4,7 @@ import asyncio
 
 from iarnet.errors import IarnetError, ProviderUnavailable, StaleEpoch
 from iarnet.models.control import ControlEntry
-from iarnet.store.base import ControlRepository
+from iarnet.store.interfaces.peers import ControlRepository
 
 
 class ControlTable:

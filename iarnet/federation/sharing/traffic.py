@@ -46,7 +46,7 @@ from iarnet.models.traffic import AppNetwork, Endpoint
 from iarnet.models.tunnels import AppTunnels
 from iarnet.network.base import PeerMethods
 from iarnet.providers.capabilities import require_app_networks, require_network_lookup
-from iarnet.store.base import TrafficRepository
+from iarnet.store.interfaces.traffic import TrafficRepository
 from iarnet.traffic.gateway.base import Gateway, Gateways
 
 Request = TypeVar("Request", bound=Value)

@@ -28,7 +28,7 @@ from iarnet.models.cost import (
     to_milliseconds,
 )
 from iarnet.models.resources import Resources
-from iarnet.store.cost_repository import CostRepository
+from iarnet.store.interfaces.costs import CostRepository
 
 PRICE_HINT = (
     "A provider without prices is free. Set core_price, memory_price and gpu_price under `provider_attributes` in "

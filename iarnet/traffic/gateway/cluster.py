@@ -13,7 +13,7 @@ from iarnet.models.gateway_pod import needs_gateway_pod
 from iarnet.models.instance import Instance
 from iarnet.models.traffic import CircuitBreakerStatus, Endpoint, EndpointLoad, Service, ServiceTraffic
 from iarnet.models.tunnels import TunnelGateway
-from iarnet.store.base import TrafficRepository
+from iarnet.store.interfaces.traffic import TrafficRepository
 from iarnet.traffic.gateway.base import Gateway
 from iarnet.traffic.gateway.mesh import GatewayMesh
 

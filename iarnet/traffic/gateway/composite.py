@@ -9,7 +9,7 @@ from iarnet.models.instance import Instance
 from iarnet.models.provider import LOCAL_PROVIDER_ID
 from iarnet.models.traffic import CircuitBreakerStatus, EndpointLoad, Service, ServiceTraffic, is_served_natively
 from iarnet.models.tunnels import TunnelGateway
-from iarnet.store.base import TrafficRepository
+from iarnet.store.interfaces.traffic import TrafficRepository
 from iarnet.traffic.gateway.base import Gateway
 from iarnet.traffic.gateway.combined_stats import combine_breakers, combine_loads, combine_traffic
 from iarnet.traffic.gateway.mesh import GatewayMesh

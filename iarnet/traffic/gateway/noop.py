@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from iarnet.models.instance import Instance
 from iarnet.models.traffic import CircuitBreakerStatus, EndpointLoad, Service, ServiceTraffic
 from iarnet.models.tunnels import TunnelGateway
-from iarnet.store.base import TrafficRepository
+from iarnet.store.interfaces.traffic import TrafficRepository
 from iarnet.traffic.gateway.base import no_tunnels_error
 
 

@@ -10,7 +10,7 @@ from iarnet.errors import GatewayRefused, GatewayUnavailable
 from iarnet.models.app_traffic import original_name
 from iarnet.models.instance import Instance, PortBinding
 from iarnet.models.traffic import Endpoint, EndpointLoad, Service
-from iarnet.store.base import TrafficRepository
+from iarnet.store.interfaces.traffic import TrafficRepository
 from iarnet.traffic.gateway.endpoint_waits import EndpointWaiter
 from iarnet.traffic.gateway.mesh import GatewayMesh
 from iarnet.traffic.gateway.traffic_config_state import EMPTY_TRAFFIC_CONFIG, AppTrafficConfig, TrafficConfigState

@@ -11,7 +11,7 @@ import structlog
 from iarnet.errors import Conflict, IarnetError, InvalidUrl, PrerequisiteMissing
 from iarnet.models.service_registry import Origin, ServiceEndpoint, ServiceId
 from iarnet.store.base import Clock
-from iarnet.store.service_repository import ServiceRepository
+from iarnet.store.interfaces.services import ServiceRepository
 from iarnet.traffic.service_registry.address_policy import RESOLVE_TIMEOUT_S, AddressPolicy
 from iarnet.traffic.service_registry.catalog import ServiceCatalog
 from iarnet.traffic.service_registry.targets import (

@@ -10,8 +10,8 @@ from iarnet.errors import AlreadyExists, Conflict, Unauthorized
 from iarnet.models.access import RoleBinding
 from iarnet.models.change_notice import ChangeNotice
 from iarnet.models.user import Credential, CredentialKind, TokenScope
+from iarnet.store.interfaces.users import RefreshHashes
 from iarnet.store.sql import SqlStore
-from iarnet.store.user_repository import RefreshHashes
 from tests.contract.store.builders import ManualClock
 
 HASHES = RefreshHashes("family", "first")

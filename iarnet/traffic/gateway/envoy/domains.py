@@ -11,7 +11,7 @@ from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat,
 from iarnet.errors import GatewayRefused, IarnetError
 from iarnet.models.domains import Certificate, Domain
 from iarnet.secrets.base import SecretStore
-from iarnet.store.base import DomainRepository
+from iarnet.store.interfaces.traffic import DomainRepository
 from iarnet.traffic.gateway.envoy.config.ingress_listeners import (
     HTTP_INGRESS,
     HTTPS_INGRESS,

@@ -9,7 +9,7 @@ import structlog
 from iarnet.errors import GatewayRefused
 from iarnet.models.traffic import CircuitBreakerStatus, Endpoint, EndpointLoad, Service, ServiceTraffic
 from iarnet.models.tunnels import TunnelGateway
-from iarnet.store.base import TrafficRepository
+from iarnet.store.interfaces.traffic import TrafficRepository
 from iarnet.traffic.gateway.base import no_tunnels_error
 from iarnet.traffic.gateway.envoy.config.listeners import ListenerAddress, link_addresses, listener_addresses
 from iarnet.traffic.gateway.envoy.config.request_tracing import TRACING, RequestTracing, build_collector_cluster

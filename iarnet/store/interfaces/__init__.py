@@ -1,0 +1,1 @@
+"""The repositories that `iarnet.store.base.Store` offers, as protocols without SQL."""
