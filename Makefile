@@ -6,9 +6,9 @@ BASE ?=
 IMAGE ?= iarnet:latest
 PREFIX ?= /usr/local
 PROVIDER ?= docker
-RUN = DOCKER_HOST="$$($(PYTHON) setup/machine.py host)" .venv/bin/python -m
+RUN = DOCKER_HOST="$$($(PYTHON) tools/setup/machine.py host)" .venv/bin/python -m
 QUICKSTART_docker = workers.process.quickstart
-QUICKSTART_kubernetes = cluster.kubernetes
+QUICKSTART_kubernetes = tools.cluster.kubernetes
 
 .DEFAULT_GOAL := help
 .PHONY: help venv machine machine-down check protos quick test journeys test-all bench chaos fuzz up down cluster cluster-down clean
@@ -21,67 +21,67 @@ help: ## list the targets
 	@sed -n 's/^\([a-z-]*\):[^#]*## /\1|/p' $(MAKEFILE_LIST) | awk -F'|' '{ printf "make %-13s %s\n", $$1, $$2 }'
 
 venv: ## create the virtual environment from requirements.lock
-	@$(PYTHON) setup/virtualenv.py
+	@$(PYTHON) tools/setup/virtualenv.py
 
 machine: ## provide a Docker engine and base images
-	@$(PYTHON) setup/machine.py all
+	@$(PYTHON) tools/setup/machine.py all
 
 machine-down: ## stop the Docker engine that `make machine` started
-	@$(PYTHON) setup/machine.py engine-down
+	@$(PYTHON) tools/setup/machine.py engine-down
 
 check: venv ## run the linters, type checkers, import rules and the console's unit tests
-	@$(PYTHON) setup/verify.py check
+	@$(PYTHON) tools/setup/verify.py check
 
 protos: venv ## regenerate iarnet/rpc from proto/
 	@.venv/bin/python -m grpc_tools.protoc -I iarnet/rpc=proto --python_out=. --pyi_out=. proto/*.proto
 	@.venv/bin/python -m grpc_tools.protoc -I iarnet/rpc=proto --grpc_python_out=. proto/analysis.proto
 
 web: ## build the web console into api/console/static
-	@$(PYTHON) setup/console.py build
+	@$(PYTHON) tools/setup/console.py build
 
 # A node is useful without its console, for example where Node.js is missing.
 web-optional:
-	@$(PYTHON) setup/console.py build || echo "Continuing without the web console; \`make web\` builds it."
+	@$(PYTHON) tools/setup/console.py build || echo "Continuing without the web console; \`make web\` builds it."
 
 openapi: venv ## rewrite docs/schemas/openapi.json and schema.graphql from the routes
 	@.venv/bin/python -m api.openapi docs/schemas/openapi.json
 	@.venv/bin/python -m api.graphql docs/schemas/schema.graphql
 
 web-types: openapi ## the same, then regenerate web/src/api/schema.d.ts from it
-	@$(PYTHON) setup/console.py types
+	@$(PYTHON) tools/setup/console.py types
 
 docs: venv ## build the documentation site in build/site
 	@.venv/bin/mkdocs build
 
 sdk: ## generate the client libraries in sdk/ (ARGS="python typescript go")
-	@$(PYTHON) setup/sdks.py $(ARGS)
+	@$(PYTHON) tools/setup/sdks.py $(ARGS)
 
 api-check: ## find breaking changes in the OpenAPI document and the protos (BASE=<git ref>)
-	@$(PYTHON) setup/api_compatibility.py check $(BASE)
+	@$(PYTHON) tools/setup/api_compatibility.py check $(BASE)
 
 api-baseline: ## make the current API the baseline of api-check
-	@$(PYTHON) setup/api_compatibility.py baseline
+	@$(PYTHON) tools/setup/api_compatibility.py baseline
 
 quick: ## run the linters and unit tests, without Docker (ARGS="-k word")
-	@$(PYTHON) setup/verify.py quick $(ARGS)
+	@$(PYTHON) tools/setup/verify.py quick $(ARGS)
 
 test: ## set up, lint, and run all tests except the journeys and those marked slow
-	@$(PYTHON) setup/verify.py test $(ARGS)
+	@$(PYTHON) tools/setup/verify.py test $(ARGS)
 
 journeys: ## follow users across features, from a goal to its result (CI runs this after `make test`)
-	@$(PYTHON) setup/verify.py journeys $(ARGS)
+	@$(PYTHON) tools/setup/verify.py journeys $(ARGS)
 
 test-all: ## both, and the slow tests
-	@$(PYTHON) setup/verify.py test-all $(ARGS)
+	@$(PYTHON) tools/setup/verify.py test-all $(ARGS)
 
 bench: venv machine ## run the benchmarks (ARGS="throughput")
-	@.venv/bin/python -m bench $(ARGS)
+	@.venv/bin/python -m tools.bench $(ARGS)
 
 chaos: venv machine ## kill node and Temporal 1,000 times while deployments run (ARGS="60 --scenario servers")
-	@DOCKER_HOST="$$($(PYTHON) setup/machine.py host)" .venv/bin/python -m chaos $(ARGS)
+	@DOCKER_HOST="$$($(PYTHON) tools/setup/machine.py host)" .venv/bin/python -m tools.chaos $(ARGS)
 
 fuzz: venv ## analyze mutated repositories for a minute, or ARGS=SECONDS
-	@.venv/bin/python -m chaos.fuzzing $(ARGS)
+	@.venv/bin/python -m tools.chaos.fuzzing $(ARGS)
 
 up: venv machine web-optional ## start IARNet, and deploy APP=<git url> when given; PROVIDER=kubernetes deploys the shop to a cluster
 	@$(RUN) $(or $(QUICKSTART_$(PROVIDER)),$(error PROVIDER must be docker or kubernetes)) up $(APP)
@@ -90,20 +90,20 @@ down: venv ## stop what `make up` started
 	@$(RUN) $(QUICKSTART_kubernetes) down; status=$$?; $(RUN) $(QUICKSTART_docker) down && exit $$status
 
 cluster: venv machine web-optional ## start three nodes on this machine, and deploy the shop across them (needs root)
-	@$(PYTHON) setup/machine.py cluster
-	@DOCKER_HOST="$$($(PYTHON) setup/machine.py host)" .venv/bin/python -m cluster up
+	@$(PYTHON) tools/setup/machine.py cluster
+	@DOCKER_HOST="$$($(PYTHON) tools/setup/machine.py host)" .venv/bin/python -m tools.cluster up
 
 cluster-down: venv ## remove what `make cluster` started, with its data
-	@.venv/bin/python -m cluster down
+	@.venv/bin/python -m tools.cluster down
 
 build: ## build the wheel in dist/
-	@$(PYTHON) setup/distribution.py build
+	@$(PYTHON) tools/setup/distribution.py build
 
 docker-build: ## build the container image (IMAGE=iarnet:latest)
 	@docker build --tag "$(IMAGE)" .
 
 install: ## install the program and a systemd unit (PREFIX=/usr/local)
-	@$(PYTHON) setup/distribution.py install "$(PREFIX)"
+	@$(PYTHON) tools/setup/distribution.py install "$(PREFIX)"
 
 clean: ## remove the virtual environment and caches from this directory
 	@rm -rf .venv .mypy_cache .ruff_cache .pytest_cache .hypothesis .import_linter_cache build dist

@@ -5,7 +5,7 @@ strict: true
 # Pages link to each other by file name, so the site can be read without a server.
 use_directory_urls: false
 hooks:
-  - setup/docs_site.py
+  - tools/setup/docs_site.py
 
 theme:
   name: material

@@ -67,7 +67,7 @@ def run_webhook() -> Iterator[Webhook]:
 def run_alertmanager(directory: Path, webhook: Webhook) -> Iterator[int]:
     """Run an Alertmanager that passes alerts and resolutions on to a webhook, and yield its port."""
     if not (program := shutil.which("prometheus-alertmanager")):
-        skip_missing("Alertmanager (`python3 setup/machine.py alertmanager`)")
+        skip_missing("Alertmanager (`python3 tools/setup/machine.py alertmanager`)")
     route = {"receiver": "hook", "group_by": ["alertname", "app"], "group_wait": "0s", "group_interval": "1s"}
     receiver = {"name": "hook", "webhook_configs": [{"url": f"http://127.0.0.1:{webhook.port}/"}]}
     (directory / "config.yml").write_text(json.dumps({"route": route, "receivers": [receiver]}))

@@ -1,4 +1,4 @@
-"""Disk images for the tests of virtual machines, which `setup/guests.py` builds."""
+"""Disk images for the tests of virtual machines, which `tools/setup/guests.py` builds."""
 
 import fcntl
 import os
@@ -17,7 +17,7 @@ from tests.conftest import skip_missing
 
 GUEST_MEMORY_BYTES = 128 * 1024**2
 
-_MACHINE = Path(__file__).parent.parent / "setup" / "machine.py"
+_MACHINE = Path(__file__).parent.parent / "tools" / "setup" / "machine.py"
 
 needs_x86 = pytest.mark.skipif(platform.machine() != "x86_64", reason="virtual machines need x86-64")
 
@@ -26,7 +26,7 @@ needs_x86 = pytest.mark.skipif(platform.machine() != "x86_64", reason="virtual m
 def find_guest(name: str = "minimal") -> Path:
     """Return a guest's image, or skip the test if QEMU is missing."""
     if not (shutil.which("qemu-system-x86_64") and shutil.which("qemu-img")):
-        skip_missing("QEMU (`python3 setup/machine.py guest minimal` installs it)")
+        skip_missing("QEMU (`python3 tools/setup/machine.py guest minimal` installs it)")
     built = subprocess.run([sys.executable, _MACHINE, "guest", name], capture_output=True, text=True, timeout=1800)
     if built.returncode:
         skip_missing(f"the guest {name}: {built.stderr}")

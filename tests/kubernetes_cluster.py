@@ -12,11 +12,11 @@ from functools import cache, cached_property
 from pathlib import Path
 from typing import Any
 
-from cluster.hosts import ClusterError
-from cluster.kubernetes.resources import build_static_volumes, push_image
-from cluster.kubernetes.supervisor import ensure_cluster, install_programs, stop_cluster
 from tests.conftest import skip_missing
 from tests.contract.docker_engine import engine_url
+from tools.cluster.hosts import ClusterError
+from tools.cluster.kubernetes.resources import build_static_volumes, push_image
+from tools.cluster.kubernetes.supervisor import ensure_cluster, install_programs, stop_cluster
 
 TIMEOUT_S = 240
 Manifest = Mapping[str, Any]

@@ -4,9 +4,9 @@ from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 
-from cluster.hosts import Host, run_program
-from setup.paths import exclusive_lock
 from tests.kubernetes_cluster import KubernetesCluster
+from tools.cluster.hosts import Host, run_program
+from tools.setup.paths import exclusive_lock
 
 _INTERFACE = "testhosts"
 _SUBNET, _ROUTER = "10.130.0.0/24", "10.130.0.254"

@@ -13,7 +13,7 @@ from tests.conftest import skip_missing
 from tests.e2e.harness import until
 
 ACCESS_KEY, SECRET_KEY = "test-access-key", "test-secret-key"
-_SETUP = Path(__file__).parents[1] / "setup" / "machine.py"
+_SETUP = Path(__file__).parents[1] / "tools" / "setup" / "machine.py"
 _SERVERS = ("master", "volume", "filer", "s3")
 
 

@@ -34,8 +34,8 @@ Inspect = Callable[[Page, str, str], None]
 
 
 def run_setup(command: str) -> None:
-    """Run a command of `setup/console.py`, and fail the test with its output if it fails."""
-    argv = [sys.executable, ROOT / "setup" / "console.py", command]
+    """Run a command of `tools/setup/console.py`, and fail the test with its output if it fails."""
+    argv = [sys.executable, ROOT / "tools" / "setup" / "console.py", command]
     done = subprocess.run(argv, capture_output=True, text=True, timeout=900, check=False)
     if "Node.js is missing" in done.stderr:
         skip_missing("Node.js")

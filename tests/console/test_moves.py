@@ -8,7 +8,6 @@ import docker
 import pytest
 from playwright.sync_api import Locator, Page, expect
 
-from cluster.engines import create_engine, ensure_template
 from iarnet.models.volume_helper import HELPER_IMAGE
 from tests.console.browser import Inspect, assert_accessible
 from tests.console.test_access import find_row, follow
@@ -19,6 +18,7 @@ from tests.e2e.busybox import application, worker
 from tests.e2e.harness import NodeProcess, run_node
 from tests.e2e.hosts import create_internet
 from tests.e2e.tasks import describe_script, submit, wait_for_output
+from tools.cluster.engines import create_engine, ensure_template
 
 pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
 

@@ -7,11 +7,11 @@ from contextlib import ExitStack, closing, contextmanager
 from pathlib import Path
 from typing import Any
 
-from cluster.engines import PROGRAMS, Engine, create_engine, ensure_template
 from tests.conftest import skip_missing
 from tests.contract.docker_engine import IMAGE, engine_url
 from tests.e2e.harness import until
 from tests.e2e.hosts import Host, HostedNode, Internet, create_internet
+from tools.cluster.engines import PROGRAMS, Engine, create_engine, ensure_template
 
 PEER_PORT = 50051
 

@@ -1,4 +1,4 @@
-"""Hosts in network namespaces (see `cluster/hosts.py`), and nodes that run on them."""
+"""Hosts in network namespaces (see `tools/cluster/hosts.py`), and nodes that run on them."""
 
 import shutil
 from collections.abc import Iterator
@@ -9,11 +9,11 @@ from typing import Any
 
 import httpx
 
-from cluster.hosts import Host, Internet, enter_namespace
 from tests.conftest import skip_missing
 from tests.e2e import node_fork
 from tests.e2e.command_line import CommandResult, run_cli
 from tests.e2e.harness import HTTP, NodeProcess, Process
+from tools.cluster.hosts import Host, Internet, enter_namespace
 
 __all__ = ["Host", "HostedNode", "Internet", "create_internet"]
 

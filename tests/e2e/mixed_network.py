@@ -10,7 +10,6 @@ from pathlib import Path
 
 import httpx
 
-from cluster.hosts import Host
 from iarnet.providers.docker.gateway_container import DEFAULT_BASE_IMAGE
 from iarnet.providers.kubernetes.permissions import RULES
 from tests.contract.docker_engine import IMAGE
@@ -19,6 +18,7 @@ from tests.e2e.harness import until
 from tests.e2e.test_traffic_across_nodes import HTTP_PORT
 from tests.kubernetes_cluster import KubernetesCluster, Manifest
 from tests.kubernetes_links import link_hosts
+from tools.cluster.hosts import Host
 
 
 def proxy_to(component: str) -> str:

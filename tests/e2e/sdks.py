@@ -67,9 +67,9 @@ def build_go(directory: Path) -> Sdk:
 
 
 def _generate(language: str) -> None:
-    run(sys.executable, ROOT / "setup" / "sdks.py", language)
+    run(sys.executable, ROOT / "tools" / "setup" / "sdks.py", language)
 
 
 def _call_setup(module: str, function: str) -> str:
     script = f"from {module} import {function}; print({function}())"
-    return run(sys.executable, "-c", script, PYTHONPATH=str(ROOT / "setup")).splitlines()[-1]
+    return run(sys.executable, "-c", script, PYTHONPATH=str(ROOT / "tools" / "setup")).splitlines()[-1]

@@ -11,13 +11,13 @@ from pathlib import Path
 import httpx
 import pytest
 
-from cluster import shop
 from tests.contract.docker_engine import IMAGE
 from tests.e2e.busybox import application, server, worker
 from tests.e2e.cluster import ClusterNode, create_cluster, start_network, start_nodes, wait_for_convergence
 from tests.e2e.harness import until
 from tests.e2e.load import LoadResult, generate_load
 from tests.e2e.repository import example
+from tools.cluster import shop
 
 pytestmark = [pytest.mark.e2e, pytest.mark.slow]
 

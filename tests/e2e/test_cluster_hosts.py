@@ -8,12 +8,12 @@ import httpx
 import psutil
 import pytest
 
-from cluster.engines import ensure_template
 from tests.contract.docker_engine import IMAGE
 from tests.e2e.busybox import application, server
 from tests.e2e.cluster import create_cluster, start_nodes
 from tests.e2e.harness import until
 from tests.e2e.hosts import create_internet
+from tools.cluster.engines import ensure_template
 
 pytestmark = [pytest.mark.e2e, pytest.mark.slow]
 

@@ -21,11 +21,11 @@ from hypothesis import HealthCheck, Phase, note, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, rule, run_state_machine_as_test
 
-from chaos.engine_faults import PrivateDockerd
 from tests.conftest import skip_missing
 from tests.contract.docker_engine import IMAGE, sweeping_client
 from tests.e2e.harness import NodeProcess, run_node, until
 from tests.e2e.repository import repository
+from tools.chaos.engine_faults import PrivateDockerd
 
 pytestmark = [pytest.mark.slow, pytest.mark.docker]
 

@@ -18,8 +18,6 @@ import httpx
 import psutil
 import pytest
 
-from cluster.engines import Engine, create_engine, ensure_template
-from cluster.hosts import ClusterError, run_program
 from iarnet.providers.docker.gateway_container import DEFAULT_BASE_IMAGE
 from tests.contract.docker_engine import IMAGE
 from tests.e2e.busybox import application, server, worker
@@ -27,6 +25,8 @@ from tests.e2e.cluster import ClusterNode, create_cluster, start_network, wait_f
 from tests.e2e.harness import until
 from tests.e2e.hosts import Host
 from tests.e2e.test_remote_provider import list_providers
+from tools.cluster.engines import Engine, create_engine, ensure_template
+from tools.cluster.hosts import ClusterError, run_program
 
 pytestmark = [pytest.mark.e2e, pytest.mark.slow]
 

@@ -14,7 +14,6 @@ import docker
 import docker.errors
 import pytest
 
-from cluster.engines import create_engine, ensure_template
 from iarnet.providers.builds.buildkit import run_build
 from iarnet.providers.docker.image_removal import ImageRemover
 from iarnet.providers.docker_engine.client import connect_docker_engine
@@ -23,6 +22,7 @@ from tests.e2e.harness import HTTP, NodeProcess, run_node, until
 from tests.e2e.hosts import create_internet
 from tests.e2e.repository import Repository, repository
 from tests.integration.private_registry import PASSWORD, USERNAME, PrivateRegistry, run_private_registry
+from tools.cluster.engines import create_engine, ensure_template
 
 pytestmark = pytest.mark.slow
 

@@ -129,7 +129,7 @@ def deploy_with(program: Path, node: NodeProcess, app: str) -> None:
 
 
 def test_wheel_works_in_an_empty_environment(docker_url: str, node_name: str, tmp_path: Path) -> None:
-    run(sys.executable, ROOT / "setup" / "distribution.py", "build", tmp_path)
+    run(sys.executable, ROOT / "tools" / "setup" / "distribution.py", "build", tmp_path)
     run(sys.executable, "-m", "venv", tmp_path / "empty")
     run(tmp_path / "empty" / "bin" / "pip", "install", "--no-compile", *tmp_path.glob("*.whl"), cwd=tmp_path)
     deploy_with(tmp_path / "empty" / "bin" / "iarnet", NodeProcess(tmp_path, docker_url, node_name), "from-wheel")
@@ -204,7 +204,7 @@ def test_image_refuses_to_share_temporals_loopback(image: str, docker_url: str, 
 
 
 def test_compose_file_honors_the_log_level(image: str, docker_url: str, node_name: str, tmp_path: Path) -> None:
-    setup = [sys.executable, ROOT / "setup" / "machine.py", "docker-compose"]
+    setup = [sys.executable, ROOT / "tools" / "setup" / "machine.py", "docker-compose"]
     if (done := subprocess.run(setup, capture_output=True, text=True, check=False)).returncode:
         skip_missing(f"Docker Compose 5 ({done.stderr.strip()[-300:]})")
     (override := tmp_path / "override.yaml").write_text(json.dumps({"services": {"iarnet": {"image": image}}}))
@@ -392,7 +392,7 @@ def test_manifests_run_a_node_with_only_their_role(installation: Installation, t
 
 
 def test_chart_routes_its_ingress_to_the_service() -> None:
-    programs = run(sys.executable, ROOT / "setup" / "machine.py", "kubernetes-helm").splitlines()[-1]
+    programs = run(sys.executable, ROOT / "tools" / "setup" / "machine.py", "kubernetes-helm").splitlines()[-1]
     hosts = [{"host": "iarnet.example.com", "paths": [{"path": "/"}]}]
     values = ("--set=ingress.enabled=true,service.port=80", f"--set-json=ingress.hosts={json.dumps(hosts)}")
 
@@ -407,7 +407,7 @@ def test_chart_routes_its_ingress_to_the_service() -> None:
 
 @pytest.mark.parametrize(("method", "file"), [("mtls", "tls.key"), ("apiKey", "api-key")])
 def test_chart_gives_only_the_node_credentials_for_temporal(method: str, file: str, tmp_path: Path) -> None:
-    programs = run(sys.executable, ROOT / "setup" / "machine.py", "kubernetes-helm").splitlines()[-1]
+    programs = run(sys.executable, ROOT / "tools" / "setup" / "machine.py", "kubernetes-helm").splitlines()[-1]
     external = {"temporalAddress": "t:7233", "existingSecret": "keys", "temporalSecret": "t", "temporalAuth": method}
     hosts = [{"host": "iarnet.example", "paths": [{"path": "/"}]}]
     ingress = {"enabled": True, "hosts": hosts, "temporalUiHost": "runs.example", "tls": [{"secretName": "tls"}]}

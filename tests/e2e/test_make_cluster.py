@@ -10,9 +10,9 @@ import httpx
 import psutil
 import pytest
 
-from cluster.supervisor import LOCK_FILE, TOPOLOGY_FILE, Topology
 from tests.e2e.harness import until
 from tests.e2e.hosts import create_internet
+from tools.cluster.supervisor import LOCK_FILE, TOPOLOGY_FILE, Topology
 from workers.process.quickstart import CHECKOUT_DIR
 
 pytestmark = [pytest.mark.e2e, pytest.mark.slow]
@@ -28,7 +28,7 @@ def run(*argv: str) -> str:
 @pytest.mark.timeout(900)  # starts the cluster twice, and each start has its own limit
 def test_starts_and_removes_the_cluster_repeatedly(tmp_path: Path) -> None:
     directory = tmp_path / "cluster"
-    command = (sys.executable, "-m", "cluster", f"--directory={directory}")
+    command = (sys.executable, "-m", "tools.cluster", f"--directory={directory}")
     with create_internet():  # skips without root
         try:
             output = run(*command, "up")

@@ -18,7 +18,7 @@ pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.timeout(900)]
 
 def run(command: str, directory: Path, **variables: str) -> subprocess.CompletedProcess[str]:
     environment = {name: value for name, value in os.environ.items() if name != "KUBECONFIG"} | variables
-    argv = [sys.executable, "-m", "cluster.kubernetes", command, f"--directory={directory}"]
+    argv = [sys.executable, "-m", "tools.cluster.kubernetes", command, f"--directory={directory}"]
     return subprocess.run(argv, cwd=CHECKOUT_DIR, env=environment, capture_output=True, text=True, timeout=800)
 
 

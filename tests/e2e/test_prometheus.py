@@ -61,7 +61,7 @@ FAILURES: dict[str, dict[str, str]] = {
 
 @pytest.fixture(scope="module")
 def programs() -> Path:
-    command = [sys.executable, str(ROOT / "setup" / "machine.py"), "prometheus"]
+    command = [sys.executable, str(ROOT / "tools" / "setup" / "machine.py"), "prometheus"]
     done = subprocess.run(command, capture_output=True, text=True, check=False)
     if done.returncode:
         skip_missing(f"Prometheus ({done.stderr.strip()[-300:]})")

@@ -12,7 +12,6 @@ from pathlib import Path
 import httpx
 import pytest
 
-from cluster.engines import create_engine, ensure_template
 from iarnet.providers.docker.gateway_container import DEFAULT_BASE_IMAGE
 from tests.contract.docker_engine import IMAGE, sweeping_client
 from tests.e2e.busybox import application, render_manifest, server
@@ -23,6 +22,7 @@ from tests.e2e.protocols.image import HERE, build_image
 from tests.e2e.test_across_machines import fetch, wait_for_status
 from tests.e2e.test_protocols import SERVERS, Client, components
 from tests.e2e.test_traffic_across_nodes import API
+from tools.cluster.engines import create_engine, ensure_template
 
 pytestmark = [pytest.mark.e2e, pytest.mark.slow]
 

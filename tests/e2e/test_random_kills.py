@@ -5,9 +5,9 @@ from pathlib import Path
 
 import pytest
 
-from chaos.disk_faults import full_disk_environment
-from chaos.runner import ChaosResult, run_chaos
-from chaos.scenarios import ENVIRONMENTS
+from tools.chaos.disk_faults import full_disk_environment
+from tools.chaos.runner import ChaosResult, run_chaos
+from tools.chaos.scenarios import ENVIRONMENTS
 
 pytestmark = [pytest.mark.slow, pytest.mark.e2e, pytest.mark.docker, pytest.mark.timeout(600)]
 

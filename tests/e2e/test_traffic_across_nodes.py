@@ -9,12 +9,12 @@ from pathlib import Path
 import httpx
 import pytest
 
-from cluster.engines import create_engine, ensure_template
 from iarnet.providers.docker.gateway_container import DEFAULT_BASE_IMAGE
 from tests.contract.docker_engine import IMAGE, engine_url
 from tests.e2e.busybox import application, server
 from tests.e2e.cluster import ClusterNode, create_cluster, start_network, start_nodes
 from tests.e2e.harness import until
+from tools.cluster.engines import create_engine, ensure_template
 
 pytestmark = [pytest.mark.e2e, pytest.mark.slow]
 

@@ -152,7 +152,9 @@ def run_ui_server(directory: Path, port: int, proxy_address: str) -> Iterator[No
     """Run the service `temporal-ui`, with the configuration template that its image contains."""
     program = _programs("temporal-ui") / "ui-server"
     module = ["go", "mod", "download", "-json", "github.com/temporalio/ui-server/v2"]
-    root = json.loads(subprocess.check_output(module, cwd=ROOT / "setup" / "temporal-ui", timeout=600))["Dir"]
+    root = json.loads(subprocess.check_output(module, cwd=ROOT / "tools" / "setup" / "temporal-ui", timeout=600))[
+        "Dir"
+    ]
     settings = load_compose_file()["services"]["temporal-ui"]["environment"]
     settings |= {"TEMPORAL_ADDRESS": proxy_address, "TEMPORAL_UI_PORT": port}
     argv, log = [program, "--root", root, "--env", "docker", "start"], directory / "ui.log"
@@ -178,7 +180,7 @@ def run_processes(docker_url: str, *processes: NodeProcess) -> Iterator[None]:
 
 
 def _programs(name: str) -> Path:
-    command = [sys.executable, str(ROOT / "setup" / "machine.py"), name]
+    command = [sys.executable, str(ROOT / "tools" / "setup" / "machine.py"), name]
     done = subprocess.run(command, capture_output=True, text=True, timeout=1800, check=False)
     if done.returncode:
         skip_missing(f"Temporal's server: {done.stderr.strip()}")

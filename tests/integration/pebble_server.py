@@ -22,7 +22,7 @@ from tests.integration.gateway_harness import WITHIN_S
 from tests.ports import find_free_port
 from workers.node import utc_now
 
-SETUP = Path(__file__).parents[2] / "setup"
+SETUP = Path(__file__).parents[2] / "tools" / "setup"
 BLOCKED = "blocked.example.org"
 
 

@@ -18,7 +18,7 @@ DOCUMENT = "docs/schemas/openapi.json"
 
 
 def run_script(root: Path, *arguments: str) -> subprocess.CompletedProcess[str]:
-    argv = [sys.executable, str(ROOT / "setup/api_compatibility.py"), "--root", str(root), *arguments]
+    argv = [sys.executable, str(ROOT / "tools/setup/api_compatibility.py"), "--root", str(root), *arguments]
     return subprocess.run(argv, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
 
 

@@ -8,12 +8,12 @@ from pathlib import Path
 import psutil
 import pytest
 
-from cluster.hosts import run_program
-from cluster.kubernetes.init import KUBELET_SYSCTLS
-from cluster.kubernetes.supervisor import ensure_cluster, is_running
 from tests.contract.docker_engine import IMAGE
 from tests.e2e.harness import until
 from tests.kubernetes_cluster import KubernetesCluster
+from tools.cluster.hosts import run_program
+from tools.cluster.kubernetes.init import KUBELET_SYSCTLS
+from tools.cluster.kubernetes.supervisor import ensure_cluster, is_running
 
 pytestmark = [pytest.mark.docker, pytest.mark.slow]
 

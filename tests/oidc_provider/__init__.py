@@ -37,7 +37,7 @@ class OidcProvider:
 @contextmanager
 def run_oidc_provider(directory: Path) -> Iterator[OidcProvider]:
     """Install the provider if necessary, and run it without accounts."""
-    setup = [sys.executable, HERE.parents[1] / "setup" / "console.py", "oidc-provider"]
+    setup = [sys.executable, HERE.parents[1] / "tools" / "setup" / "console.py", "oidc-provider"]
     installed = subprocess.run(setup, capture_output=True, text=True, timeout=900, check=False)
     if "Node.js is missing" in installed.stderr:
         skip_missing("Node.js")

@@ -33,4 +33,4 @@ def require_server_image(resource_type: ResourceType) -> None:
     for verb in ("inspect", "pull"):
         if subprocess.run([*docker, verb, image], capture_output=True, timeout=200, check=False).returncode == 0:
             return
-    skip_missing(f"the image {image} (`python3 setup/machine.py images --all` builds it; some need micromamba)")
+    skip_missing(f"the image {image} (`python3 tools/setup/machine.py images --all` builds it; some need micromamba)")

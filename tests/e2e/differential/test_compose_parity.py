@@ -18,7 +18,7 @@ from tests.e2e.repository import repository
 
 pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
 
-MACHINE = Path(__file__).parents[3] / "setup" / "machine.py"
+MACHINE = Path(__file__).parents[3] / "tools" / "setup" / "machine.py"
 SUCCESS = "[exit 0]\n"
 
 

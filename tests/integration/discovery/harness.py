@@ -26,7 +26,7 @@ from tests.certificate_signer import Signer
 from tests.conftest import skip_missing
 from tests.e2e.hosts import create_internet
 
-MACHINE = Path(__file__).parents[3] / "setup" / "machine.py"
+MACHINE = Path(__file__).parents[3] / "tools" / "setup" / "machine.py"
 WITHIN_S = 30.0
 HTTP = httpx.Client(verify=False, timeout=10, trust_env=False, limits=httpx.Limits(max_keepalive_connections=0))
 Logs = Sequence[Any]

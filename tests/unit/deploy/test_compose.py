@@ -52,7 +52,9 @@ def test_every_variable_has_a_default() -> None:
 
 
 def test_temporal_is_the_version_that_is_built_for_the_tests() -> None:
-    built = re.search(r"go\.temporal\.io/server v(\S+)", (ROOT / "setup" / "temporal" / "go.mod").read_text())
+    built = re.search(
+        r"go\.temporal\.io/server v(\S+)", (ROOT / "tools" / "setup" / "temporal" / "go.mod").read_text()
+    )
     assert built
     assert tag("temporal") == tag("temporal-schema") == built[1]
 
@@ -124,7 +126,7 @@ def test_ui_server_reaches_temporal_only_through_the_proxy() -> None:
     ui = SERVICES["temporal-ui"]
     assert (ui["environment"]["TEMPORAL_ADDRESS"], ui.keys() & {"ports", "volumes"}) == ("temporal-proxy:7233", set())
     assert ui["image"] in (ROOT / "deploy" / "helm" / "iarnet" / "values.yaml").read_text()
-    assert f"ui-server/v2 v{tag('temporal-ui')}" in (ROOT / "setup" / "temporal-ui" / "go.mod").read_text()
+    assert f"ui-server/v2 v{tag('temporal-ui')}" in (ROOT / "tools" / "setup" / "temporal-ui" / "go.mod").read_text()
 
 
 def test_image_copies_every_package() -> None:

@@ -23,7 +23,7 @@ from workflows.registry import WORKFLOWS
 
 ROOT = Path(__file__).parents[3]
 DOCUMENTS = sorted([*ROOT.glob("*.md"), *ROOT.glob("docs/**/*.md"), *ROOT.glob("examples/**/README.md")])
-FOLDERS = "iarnet|workflows|activities|workers|api|tests|docs|examples|setup"
+FOLDERS = "iarnet|workflows|activities|workers|api|tests|docs|examples|tools"
 LINK = re.compile(r"\]\(([^)\s]+)\)")
 PATH = re.compile(rf"`((?:{FOLDERS})/[a-z0-9_./-]+)`")
 FENCE = re.compile(r"(<!-- runnable -->\n+)?^```(\w*)\n(.*?)^```", re.MULTILINE | re.DOTALL)

@@ -43,8 +43,8 @@ def test_pipe_in_a_table_is_not_escaped(site: Path) -> None:
 
 def test_unlisted_page_and_broken_links_fail_the_build(tmp_path: Path) -> None:
     (tmp_path / "docs").mkdir()
-    (tmp_path / "setup").mkdir()
-    shutil.copy(ROOT / "setup" / "docs_site.py", tmp_path / "setup")
+    (tmp_path / "tools" / "setup").mkdir(parents=True)
+    shutil.copy(ROOT / "tools" / "setup" / "docs_site.py", tmp_path / "tools" / "setup")
     config = (ROOT / "mkdocs.yml").read_text().partition("\nnav:")[0]
     (tmp_path / "mkdocs.yml").write_text(f"{config}\nnav: [index.md]\n")
     (tmp_path / "NOTES.md").write_text("# Notes\n\n## `a.b`: c & d\n")

@@ -1,4 +1,4 @@
-"""Seeded histories of the simulation in `chaos/gossip/`. A failure prints its seed."""
+"""Seeded histories of the simulation in `tools/chaos/gossip/`. A failure prints its seed."""
 
 import subprocess
 import sys
@@ -6,10 +6,10 @@ from pathlib import Path
 
 import pytest
 
-from chaos.gossip import credentials
-from chaos.gossip.history import run_history
-from chaos.gossip.world import Violation
 from iarnet.network.gossip.publisher import Publisher
+from tools.chaos.gossip import credentials
+from tools.chaos.gossip.history import run_history
+from tools.chaos.gossip.world import Violation
 
 HISTORIES = 500
 GROUP = 10

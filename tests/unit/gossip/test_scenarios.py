@@ -4,9 +4,6 @@ from dataclasses import replace
 
 import pytest
 
-from chaos.gossip.adversary import Adversary
-from chaos.gossip.history import find_disagreement
-from chaos.gossip.world import Host, World
 from iarnet.config.gossip import GossipSettings
 from iarnet.errors import Unauthorized
 from iarnet.models.gossip import LAN, WAN, Preset
@@ -17,6 +14,9 @@ from iarnet.network.gossip.messages import Claim, Offer, Stamp, Update
 from iarnet.network.gossip.overlay import MAX_SEEDS
 from iarnet.network.gossip_codec import CLAIM_PURPOSE, Notary, encode_message
 from iarnet.network.gossip_peers import PeerView
+from tools.chaos.gossip.adversary import Adversary
+from tools.chaos.gossip.history import find_disagreement
+from tools.chaos.gossip.world import Host, World
 
 
 def start_network(reachable: int, dial_only: int = 0, preset: Preset = LAN) -> World:

@@ -4,8 +4,6 @@ from random import Random
 
 import pytest
 
-from bench.placement_cases import build_peer as build_priced_peer
-from bench.placement_cost import compare_case, draw_case
 from iarnet.models.component import PlacementConstraints
 from iarnet.models.placement import PlacementDemand
 from iarnet.models.provider import ProviderState
@@ -15,6 +13,8 @@ from iarnet.scheduling.placement.placer import Booking, Placer, place
 from tests.unit.placement.test_policies import build_own, dispatch
 from tests.unit.placement.test_scheduler import demand
 from tests.unit.placement.test_task_queue import build_spec
+from tools.bench.placement_cases import build_peer as build_priced_peer
+from tools.bench.placement_cost import compare_case, draw_case
 
 RULES = [
     {},

@@ -9,9 +9,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from bench.autoscaling import PREDICTIVE, REACTIVE, generate_rates, simulate
 from iarnet.apps.autoscaling.decisions import Load, decide_replicas, get_retry_delay, limit_scale_up, predict_increase
 from iarnet.models.autoscaler import Recommendation, ScalingMetric, ScalingPolicy, ScalingSchedule
+from tools.bench.autoscaling import PREDICTIVE, REACTIVE, generate_rates, simulate
 
 MONDAY = datetime(2026, 3, 23, tzinfo=UTC)
 OFFICE = {"cron": "0 8 * * 1-5", "duration_s": 3600, "min_replicas": 4}

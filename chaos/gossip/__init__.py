@@ -1,1 +1,0 @@
-"""A deterministic simulation of gossip. See chaos/README.md."""

@@ -1,0 +1,1 @@
+"""Programs for developing IARNet: machine setup, test clusters, benchmarks and fault injection."""

@@ -1,0 +1,1 @@
+"""A deterministic simulation of gossip. See tools/chaos/README.md."""

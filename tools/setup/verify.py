@@ -1,0 +1,96 @@
+"""Run the linters or a test tier: `verify.py check | quick | test | journeys | test-all [pytest arguments]`."""
+
+import os
+import subprocess
+import sys
+from collections.abc import Sequence
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+from paths import Stopwatch, cache_directory, print_progress
+
+ROOT = Path(__file__).resolve().parents[2]
+PROGRAMS = ROOT / ".venv" / "bin"
+MACHINE = (sys.executable, str(ROOT / "tools" / "setup" / "machine.py"))
+CONSOLE = ("python", "tools/setup/console.py")
+CHECKS = (
+    # Slowest first. The mypy cache is outside the repository, so a fresh clone benefits from it.
+    ("mypy", "--strict", f"--cache-dir={cache_directory() / 'mypy'}"),
+    (*CONSOLE, "check"),
+    (*CONSOLE, "test"),
+    ("ruff", "check"),
+    ("ruff", "format", "--check"),
+    ("lint-imports", "--no-logo"),
+    ("deptry", "--no-ansi", "."),
+)
+MACHINE_OPTIONS = {"test": ["--tests"], "journeys": ["--tests"], "test-all": ["--all"]}
+
+
+def main() -> int:
+    """Run the command and return a non-zero status if any step failed."""
+    command, arguments = sys.argv[1], sys.argv[2:]
+    if command == "check":
+        return bool(run_checks())
+    # Images take longest on a fresh machine, so they build while the steps that need no engine run.
+    options = MACHINE_OPTIONS.get(command)
+    machine = subprocess.Popen([*MACHINE, "all", *options]) if options else None
+    venv = subprocess.run([sys.executable, ROOT / "tools" / "setup" / "virtualenv.py"], check=False)
+    failed = [] if venv.returncode or command == "journeys" else run_checks()
+    # Otherwise the first browser test would build the console within its own timeout.
+    if machine and subprocess.run([sys.executable, CONSOLE[1], "build"], cwd=ROOT, check=False).returncode:
+        failed.append("console build")
+    if machine and machine.wait() and not _allow_missing_engine():
+        failed.append("machine")
+    status = venv.returncode or _run_tests(command, arguments)
+    if failed:
+        print_progress(f"failed before the tests: {', '.join(failed)}")
+    return status or bool(failed)
+
+
+def run_checks() -> list[str]:
+    """Run the linters and the console's unit tests, two at a time; print and return those that fail."""
+    watch = Stopwatch()
+    with ThreadPoolExecutor(2) as pool:
+        results = dict(zip(CHECKS, pool.map(_run_check, CHECKS), strict=True))
+    failed = {" ".join(argv): result.stdout for argv, result in results.items() if result.returncode}
+    for name, output in failed.items():
+        print_progress(f"--- {name}\n{output.rstrip()}")
+    print_progress(f"check   {len(CHECKS) - len(failed)} of {len(CHECKS)} passed ({watch})")
+    return list(failed)
+
+
+def _run_check(argv: Sequence[str]) -> subprocess.CompletedProcess[str]:
+    return subprocess.run(
+        [PROGRAMS / argv[0], *argv[1:]],
+        cwd=ROOT,
+        env={**os.environ, "NO_COLOR": "1"},
+        text=True,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        check=False,
+    )
+
+
+def _allow_missing_engine() -> bool:
+    """Let a developer without Docker run the other tests. In CI a missing prerequisite is a failure."""
+    print_progress("machine setup failed: tests with missing prerequisites are skipped")
+    return os.environ.get("CI") != "true"
+
+
+def _run_tests(tier: str, arguments: Sequence[str]) -> int:
+    # Without bytecode, every node that a test starts would compile all modules again.
+    environment = {k: v for k, v in os.environ.items() if k != "PYTHONDONTWRITEBYTECODE"}
+    host = subprocess.run([*MACHINE, "host"], capture_output=True, text=True, check=False)
+    if host.returncode == 0:
+        environment["DOCKER_HOST"] = host.stdout.strip()
+    color = ["--color=no"] if os.environ.get("CI") == "true" else []
+    # The tests of a file share a node, so a file stays on one process. Unit tests are CPU-bound; the others wait a
+    # lot, so a third process helps on two cores. A fourth causes timeouts. `ARGS="-n 0"` overrides this.
+    parallel = ["-n", "2" if tier == "quick" else "3", "--dist", "loadfile", "--no-loadscope-reorder"]
+    options = ["-q", "-ra", "--durations=10", f"--tier={tier}", *parallel, *color]
+    argv = [str(PROGRAMS / "python"), "-m", "pytest", *options, *arguments]
+    return subprocess.run(argv, cwd=ROOT, env=environment, check=False).returncode
+
+
+if __name__ == "__main__":
+    sys.exit(main())
