@@ -12,7 +12,7 @@ from hypothesis import settings
 from iarnet.runtime import gc_tuning
 
 if TYPE_CHECKING:
-    from tests.kubernetes_cluster import KubernetesCluster
+    from tests.support.providers.kubernetes_cluster import KubernetesCluster
 
 # No deadline, because it would measure the machine. Fixed examples, so that every run tests the same.
 settings.register_profile("untimed", deadline=None, derandomize=os.environ.get("HYPOTHESIS_PROFILE") != "deep")
@@ -68,7 +68,7 @@ def isolated_contexts(tmp_path_factory: pytest.TempPathFactory) -> Iterator[None
 @pytest.fixture(scope="session")
 def kubernetes_cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator["KubernetesCluster"]:
     """Provide the cluster that all tests of a run share. A wider fixture than `kube` opens its own `scope()`."""
-    from tests.kubernetes_cluster import open_shared_cluster
+    from tests.support.providers.kubernetes_cluster import open_shared_cluster
 
     directory, owner_pid = tmp_path_factory.getbasetemp(), os.getpid()
     if "PYTEST_XDIST_WORKER" in os.environ:

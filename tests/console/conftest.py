@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import Browser, BrowserContext, Page, expect
 
-from tests.console.browser import (
+from tests.support.console.browser import (
     DESKTOP,
     LOCALES,
     PHONE,
@@ -18,8 +18,8 @@ from tests.console.browser import (
     launch_chromium,
     run_setup,
 )
-from tests.contract.docker_engine import engine_url
-from tests.e2e.harness import NodeProcess, run_node, until
+from tests.support.node.harness import NodeProcess, run_node, until
+from tests.support.providers.docker_engine import engine_url
 
 SCREENSHOT_VARIANTS = (
     ("light", "en", DESKTOP),

@@ -15,14 +15,14 @@ from pathlib import Path
 
 import httpx
 
-from tests.console.browser import run_setup
-from tests.contract.docker_engine import engine_url
-from tests.e2e.busybox import application, server, worker
-from tests.e2e.harness import HTTP, NodeProcess, run_node
-from tests.e2e.repository import example
-from tests.e2e.tasks import describe_script, submit
-from tests.integration.test_git import GitHandler, GitHttpServer
-from tests.ports import find_free_address, find_free_port
+from tests.integration.sources.test_git import GitHandler, GitHttpServer
+from tests.support.console.browser import run_setup
+from tests.support.node.busybox import application, server, worker
+from tests.support.node.harness import HTTP, NodeProcess, run_node
+from tests.support.node.repository import example
+from tests.support.node.tasks import describe_script, submit
+from tests.support.ports import find_free_address, find_free_port
+from tests.support.providers.docker_engine import engine_url
 
 MAIN_NODE, PEER_NODE = "lab-1", "lab-2"
 _LIFETIME_S = 3600

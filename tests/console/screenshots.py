@@ -10,9 +10,9 @@ from typing import Literal
 
 from playwright.sync_api import Browser, Page, ViewportSize, expect
 
-from tests.console.browser import DESKTOP, LOCALES, PHONE, ROOT, launch_chromium
 from tests.console.demo import MAIN_NODE, PEER_NODE
-from tests.e2e.harness import NodeProcess, until
+from tests.support.console.browser import DESKTOP, LOCALES, PHONE, ROOT, launch_chromium
+from tests.support.node.harness import NodeProcess, until
 
 # Each appearance is a theme and a window size.
 APPEARANCES: dict[str, tuple[Literal["light", "dark"], ViewportSize]] = {

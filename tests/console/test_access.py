@@ -9,14 +9,14 @@ import pytest
 from playwright.sync_api import Locator, Page, Route, expect
 
 from iarnet.models.access import Role
-from tests.console.browser import BrowserErrors, Inspect, assert_accessible
 from tests.console.test_apps import click
 from tests.console.test_tasks import ENDLESS, confirm, download, expect_state, fill_form, read_command
-from tests.devices import configure_devices, create_device
-from tests.e2e.busybox import application, server
-from tests.e2e.harness import NodeProcess, run_node, until
-from tests.e2e.tasks import describe_script, wait_for_end
-from tests.users import PASSWORD, add_user_over_http, bearer
+from tests.support.console.browser import BrowserErrors, Inspect, assert_accessible
+from tests.support.node.busybox import application, server
+from tests.support.node.harness import NodeProcess, run_node, until
+from tests.support.node.tasks import describe_script, wait_for_end
+from tests.support.providers.devices import configure_devices, create_device
+from tests.support.users import PASSWORD, add_user_over_http, bearer
 
 pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
 

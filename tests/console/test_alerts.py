@@ -6,13 +6,13 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import Page, expect
 
-from tests.alert_receivers import run_webhook
-from tests.console.browser import Inspect
 from tests.console.test_access import follow
 from tests.console.test_apps import click
 from tests.console.test_tasks import WAIT_MS, confirm, read_command
-from tests.e2e.busybox import application, worker
-from tests.e2e.harness import NodeProcess, run_node, until
+from tests.support.console.browser import Inspect
+from tests.support.monitoring.alert_receivers import run_webhook
+from tests.support.node.busybox import application, worker
+from tests.support.node.harness import NodeProcess, run_node, until
 
 pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
 

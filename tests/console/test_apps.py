@@ -15,10 +15,10 @@ from iarnet.models.app import AppEvent
 from iarnet.models.source import GitSource
 from iarnet.store.base import Store
 from iarnet.store.factory import open_store
-from tests.console.browser import assert_accessible
-from tests.e2e.busybox import application, server, worker
-from tests.e2e.harness import NodeProcess, until
-from tests.e2e.repository import Repository
+from tests.support.console.browser import assert_accessible
+from tests.support.node.busybox import application, server, worker
+from tests.support.node.harness import NodeProcess, until
+from tests.support.node.repository import Repository
 
 MARKUP = "<img src=x onerror=alert(1)><b>bold</b>"
 SECRET = "correct-horse-battery"

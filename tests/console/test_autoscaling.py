@@ -5,10 +5,10 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import Page, expect
 
-from tests.console.browser import BrowserErrors, assert_accessible
 from tests.console.test_apps import click
-from tests.e2e.busybox import application, worker
-from tests.e2e.harness import NodeProcess
+from tests.support.console.browser import BrowserErrors, assert_accessible
+from tests.support.node.busybox import application, worker
+from tests.support.node.harness import NodeProcess
 
 
 @pytest.mark.slow

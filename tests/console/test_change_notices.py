@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 from websockets.sync.client import connect
 
-from tests.e2e import busybox
-from tests.e2e.harness import NodeProcess
+from tests.support.node import busybox
+from tests.support.node.harness import NodeProcess
 
 APP = "announced"
 

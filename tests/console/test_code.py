@@ -8,10 +8,10 @@ import httpx
 import pytest
 from playwright.sync_api import Locator, Page, expect
 
-from tests.console.browser import BrowserErrors, assert_accessible
-from tests.contract.docker_engine import IMAGE
-from tests.e2e.harness import NodeProcess
-from tests.e2e.repository import Repository, example, repository
+from tests.support.console.browser import BrowserErrors, assert_accessible
+from tests.support.node.harness import NodeProcess
+from tests.support.node.repository import Repository, example, repository
+from tests.support.providers.docker_engine import IMAGE
 
 MARKUP = "<img src=x onerror=document.title=1>"
 DOCKERFILE = f'FROM {IMAGE}\nCOPY public /www\nEXPOSE 8080\nCMD ["httpd", "-f", "-p", "8080", "-h", "/www"]\n'

@@ -13,9 +13,9 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import Browser, Error, Page, expect
 
-from tests.console.browser import BrowserErrors, launch_chromium
-from tests.e2e.busybox import application, worker
-from tests.e2e.harness import NodeProcess, until
+from tests.support.console.browser import BrowserErrors, launch_chromium
+from tests.support.node.busybox import application, worker
+from tests.support.node.harness import NodeProcess, until
 
 
 @pytest.fixture(scope="module")

@@ -9,10 +9,10 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import Locator, Page, expect
 
-from tests.console.browser import BrowserErrors, assert_accessible
-from tests.contract.docker_engine import IMAGE
-from tests.e2e.busybox import SERVE, application, server, worker
-from tests.e2e.harness import HTTP, NodeProcess
+from tests.support.console.browser import BrowserErrors, assert_accessible
+from tests.support.node.busybox import SERVE, application, server, worker
+from tests.support.node.harness import HTTP, NodeProcess
+from tests.support.providers.docker_engine import IMAGE
 
 DEPLOY_TIMEOUT_MS = 240_000
 API_SCRIPT = f"""echo "loading the configuration"

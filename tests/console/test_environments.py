@@ -6,11 +6,11 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import Page, expect
 
-from tests.console.browser import Inspect, assert_accessible
 from tests.console.test_tasks import WAIT_MS
-from tests.e2e.busybox import application, server
-from tests.e2e.harness import NodeProcess, run_node
-from tests.ports import find_free_port
+from tests.support.console.browser import Inspect, assert_accessible
+from tests.support.node.busybox import application, server
+from tests.support.node.harness import NodeProcess, run_node
+from tests.support.ports import find_free_port
 
 pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
 

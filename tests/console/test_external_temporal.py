@@ -9,12 +9,12 @@ import psutil
 import pytest
 from playwright.sync_api import Browser, expect
 
-from tests.console.browser import TIMEOUT_MS
-from tests.console.temporal_ui import start_workflow
-from tests.e2e.harness import HTTP
-from tests.e2e.temporal_cli import Workstation
-from tests.e2e.topology import Topology, run_processes, run_topology, run_ui_server
-from tests.ports import find_free_port
+from tests.support.console.browser import TIMEOUT_MS
+from tests.support.console.temporal_ui import start_workflow
+from tests.support.node.harness import HTTP
+from tests.support.node.temporal_cli import Workstation
+from tests.support.node.topology import Topology, run_processes, run_topology, run_ui_server
+from tests.support.ports import find_free_port
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(2400)]
 

@@ -6,8 +6,8 @@ from collections.abc import Callable
 import pytest
 from playwright.sync_api import Page
 
-from tests.console.browser import BrowserErrors, assert_accessible, launch_chromium
-from tests.e2e.harness import NodeProcess, until
+from tests.support.console.browser import BrowserErrors, assert_accessible, launch_chromium
+from tests.support.node.harness import NodeProcess, until
 
 
 @pytest.mark.slow

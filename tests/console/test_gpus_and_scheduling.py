@@ -9,7 +9,6 @@ import httpx
 import pytest
 from playwright.sync_api import Locator, Page, expect
 
-from tests.console.browser import DESKTOP, PHONE, BrowserErrors, assert_accessible
 from tests.console.test_network import run_listening_node
 from tests.console.test_tasks import (
     ENDLESS,
@@ -21,10 +20,11 @@ from tests.console.test_tasks import (
     run_form,
     wait_for,
 )
-from tests.devices import configure_devices, create_device
-from tests.e2e.harness import NodeProcess, run_node, until
-from tests.e2e.tasks import describe_script, get_task, submit, wait_for_end
-from tests.ports import find_free_address
+from tests.support.console.browser import DESKTOP, PHONE, BrowserErrors, assert_accessible
+from tests.support.node.harness import NodeProcess, run_node, until
+from tests.support.node.tasks import describe_script, get_task, submit, wait_for_end
+from tests.support.ports import find_free_address
+from tests.support.providers.devices import configure_devices, create_device
 
 pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
 

@@ -8,8 +8,8 @@ from urllib.parse import urlsplit
 import pytest
 from playwright.sync_api import Page, expect
 
-from tests.console.browser import BrowserErrors, assert_accessible
-from tests.e2e.harness import NodeProcess
+from tests.support.console.browser import BrowserErrors, assert_accessible
+from tests.support.node.harness import NodeProcess
 
 
 def test_overview_refreshes_the_host_and_leads_to_its_page(

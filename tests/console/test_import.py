@@ -9,10 +9,10 @@ import httpx
 import pytest
 from playwright.sync_api import Page, expect
 
-from tests.console.browser import BrowserErrors, assert_accessible
-from tests.e2e.busybox import application, render_manifest, server
-from tests.e2e.harness import NodeProcess, until
-from tests.e2e.repository import example, repository
+from tests.support.console.browser import BrowserErrors, assert_accessible
+from tests.support.node.busybox import application, render_manifest, server
+from tests.support.node.harness import NodeProcess, until
+from tests.support.node.repository import example, repository
 
 
 def enter_url(page: Page, url: str) -> None:

@@ -7,9 +7,9 @@ from urllib.parse import urlsplit
 import pytest
 from playwright.sync_api import Browser, Page, expect
 
-from tests.console.browser import TIMEOUT_MS
-from tests.e2e import busybox
-from tests.e2e.harness import HTTP, NodeProcess, until
+from tests.support.console.browser import TIMEOUT_MS
+from tests.support.node import busybox
+from tests.support.node.harness import HTTP, NodeProcess, until
 
 pytestmark = pytest.mark.slow
 

@@ -5,9 +5,9 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import Page, expect
 
-from tests.console.browser import Inspect
-from tests.e2e.harness import NodeProcess
-from tests.e2e.repository import repository
+from tests.support.console.browser import Inspect
+from tests.support.node.harness import NodeProcess
+from tests.support.node.repository import repository
 
 pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
 

@@ -7,9 +7,9 @@ from urllib.parse import urlsplit
 import pytest
 from playwright.sync_api import Page, expect
 
-from tests.console.browser import BrowserErrors, assert_accessible
-from tests.e2e.busybox import application, worker
-from tests.e2e.harness import NodeProcess, until
+from tests.support.console.browser import BrowserErrors, assert_accessible
+from tests.support.node.busybox import application, worker
+from tests.support.node.harness import NodeProcess, until
 
 pytestmark = pytest.mark.slow
 APP = "runs-output"

@@ -9,15 +9,15 @@ import pytest
 from playwright.sync_api import Locator, Page, expect
 
 from iarnet.models.volume_helper import HELPER_IMAGE
-from tests.console.browser import Inspect, assert_accessible
 from tests.console.test_access import find_row, follow
 from tests.console.test_apps import click
 from tests.console.test_tasks import ENDLESS, WAIT_MS, confirm, read_command
-from tests.contract.docker_engine import IMAGE
-from tests.e2e.busybox import application, worker
-from tests.e2e.harness import NodeProcess, run_node
-from tests.e2e.hosts import create_internet
-from tests.e2e.tasks import describe_script, submit, wait_for_output
+from tests.support.console.browser import Inspect, assert_accessible
+from tests.support.node.busybox import application, worker
+from tests.support.node.harness import NodeProcess, run_node
+from tests.support.node.hosts import create_internet
+from tests.support.node.tasks import describe_script, submit, wait_for_output
+from tests.support.providers.docker_engine import IMAGE
 from tools.cluster.engines import create_engine, ensure_template
 
 pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]

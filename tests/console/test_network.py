@@ -8,10 +8,10 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import Locator, Page, expect
 
-from tests.console.browser import BrowserErrors, assert_accessible
-from tests.e2e.busybox import application, worker
-from tests.e2e.harness import NodeProcess, run_node
-from tests.ports import find_free_address
+from tests.support.console.browser import BrowserErrors, assert_accessible
+from tests.support.node.busybox import application, worker
+from tests.support.node.harness import NodeProcess, run_node
+from tests.support.ports import find_free_address
 
 pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
 

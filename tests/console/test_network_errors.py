@@ -7,9 +7,9 @@ from urllib.parse import urlsplit
 import pytest
 from playwright.sync_api import Page, Route, expect
 
-from tests.console.browser import BrowserErrors
-from tests.e2e.busybox import application, worker
-from tests.e2e.harness import NodeProcess
+from tests.support.console.browser import BrowserErrors
+from tests.support.node.busybox import application, worker
+from tests.support.node.harness import NodeProcess
 
 pytestmark = pytest.mark.slow
 APP = "interrupted"

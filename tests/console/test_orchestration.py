@@ -7,10 +7,10 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import Locator, Page, expect
 
-from tests.console.browser import assert_accessible
-from tests.contract.docker_engine import IMAGE
-from tests.e2e.busybox import SERVE, application, server, worker
-from tests.e2e.harness import NodeProcess, until
+from tests.support.console.browser import assert_accessible
+from tests.support.node.busybox import SERVE, application, server, worker
+from tests.support.node.harness import NodeProcess, until
+from tests.support.providers.docker_engine import IMAGE
 
 pytestmark = pytest.mark.slow
 

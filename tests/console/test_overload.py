@@ -5,9 +5,9 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import Page, expect
 
-from tests.e2e.busybox import application, worker
-from tests.e2e.cpu_quota import limit_cpu
-from tests.e2e.harness import NodeProcess, until
+from tests.support.node.busybox import application, worker
+from tests.support.node.cpu_quota import limit_cpu
+from tests.support.node.harness import NodeProcess, until
 
 pytestmark = pytest.mark.slow
 

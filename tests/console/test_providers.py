@@ -6,12 +6,12 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import Locator, Page, expect
 
-from tests.console.browser import BrowserErrors, assert_accessible
-from tests.e2e.busybox import application, worker
-from tests.e2e.harness import NodeProcess
-from tests.e2e.socket_proxy import SocketProxy
-from tests.e2e.threaded_relay import run_relay
-from tests.integration.remote_engine import CertificateAuthority, mutual_tls
+from tests.support.console.browser import BrowserErrors, assert_accessible
+from tests.support.node.busybox import application, worker
+from tests.support.node.harness import NodeProcess
+from tests.support.node.socket_proxy import SocketProxy
+from tests.support.node.threaded_relay import run_relay
+from tests.support.providers.remote_engine import CertificateAuthority, mutual_tls
 
 pytestmark = [pytest.mark.e2e, pytest.mark.docker]
 

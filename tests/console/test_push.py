@@ -4,10 +4,10 @@ from pathlib import Path
 
 from playwright.sync_api import Page, expect
 
-from tests.console.browser import assert_accessible
-from tests.e2e.busybox import application, worker
-from tests.e2e.harness import HTTP, NodeProcess
-from tests.webhooks import build_push
+from tests.support.console.browser import assert_accessible
+from tests.support.node.busybox import application, worker
+from tests.support.node.harness import HTTP, NodeProcess
+from tests.support.webhooks import build_push
 
 
 def test_enable_a_webhook_and_see_its_deliveries(page: Page, node: NodeProcess, tmp_path: Path) -> None:

@@ -9,17 +9,17 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import Locator, Page, expect
 
-from tests.backups import require_restic
-from tests.console.browser import BrowserErrors, Inspect
 from tests.console.test_access import find_row, follow, list_controls, list_denials
 from tests.console.test_apps import click
 from tests.console.test_tasks import MARKUP, WAIT_MS, confirm, expect_state, read_command
-from tests.e2e.busybox import application, worker
-from tests.e2e.harness import NodeProcess, run_node
-from tests.e2e.test_backups import query
-from tests.http_backend import run_backend
-from tests.s3_server import ACCESS_KEY, SECRET_KEY, run_s3_server
-from tests.users import add_user_over_http
+from tests.e2e.data.test_backups import query
+from tests.support.console.browser import BrowserErrors, Inspect
+from tests.support.data.backups import require_restic
+from tests.support.data.s3_server import ACCESS_KEY, SECRET_KEY, run_s3_server
+from tests.support.node.busybox import application, worker
+from tests.support.node.harness import NodeProcess, run_node
+from tests.support.traffic.http_backend import run_backend
+from tests.support.users import add_user_over_http
 
 pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
 

@@ -5,11 +5,11 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import Page, expect
 
-from tests.console.browser import Inspect
 from tests.console.test_apps import click
 from tests.console.test_tasks import WAIT_MS, confirm, read_command
-from tests.e2e.busybox import application, server
-from tests.e2e.harness import NodeProcess
+from tests.support.console.browser import Inspect
+from tests.support.node.busybox import application, server
+from tests.support.node.harness import NodeProcess
 
 pytestmark = [pytest.mark.e2e, pytest.mark.slow]
 

@@ -5,8 +5,8 @@ from collections.abc import Callable
 import pytest
 from playwright.sync_api import Page, expect
 
-from tests.console.browser import PHONE, BrowserErrors, assert_accessible
-from tests.e2e.harness import NodeProcess
+from tests.support.console.browser import PHONE, BrowserErrors, assert_accessible
+from tests.support.node.harness import NodeProcess
 
 OpenPage = Callable[..., Page]
 

@@ -10,9 +10,9 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import Page, expect
 
-from tests.console.browser import BrowserErrors
-from tests.e2e.harness import NodeProcess, run_node
-from tests.oidc_provider import CLIENT_ID, CLIENT_SECRET, OidcProvider, run_oidc_provider
+from tests.support.console.browser import BrowserErrors
+from tests.support.node.harness import NodeProcess, run_node
+from tests.support.oidc_provider import CLIENT_ID, CLIENT_SECRET, OidcProvider, run_oidc_provider
 
 pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
 OpenPage = Callable[..., Page]

@@ -10,9 +10,9 @@ from urllib.parse import urlsplit
 import pytest
 from playwright.sync_api import Locator, Page, Route, expect
 
-from tests.console.browser import PHONE, BrowserErrors, assert_accessible
-from tests.e2e.harness import NodeProcess, run_node, until
-from tests.e2e.tasks import IMAGE, describe_script, get_task, submit, wait_for_end
+from tests.support.console.browser import PHONE, BrowserErrors, assert_accessible
+from tests.support.node.harness import NodeProcess, run_node, until
+from tests.support.node.tasks import IMAGE, describe_script, get_task, submit, wait_for_end
 
 pytestmark = [pytest.mark.e2e, pytest.mark.docker]
 

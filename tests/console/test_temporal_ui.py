@@ -9,12 +9,12 @@ from urllib.parse import urlsplit
 import pytest
 from playwright.sync_api import Browser, Page, expect
 
-from tests.console.browser import TIMEOUT_MS
-from tests.console.temporal_ui import run_in_terminal, start_workflow
-from tests.e2e import busybox
-from tests.e2e.harness import HTTP, NodeProcess, run_node, until
-from tests.e2e.repository import repository
-from tests.users import add_user_over_http, bearer
+from tests.support.console.browser import TIMEOUT_MS
+from tests.support.console.temporal_ui import run_in_terminal, start_workflow
+from tests.support.node import busybox
+from tests.support.node.harness import HTTP, NodeProcess, run_node, until
+from tests.support.node.repository import repository
+from tests.support.users import add_user_over_http, bearer
 
 pytestmark = pytest.mark.slow
 

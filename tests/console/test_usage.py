@@ -19,10 +19,10 @@ from iarnet.models.resources import MIB, Resources
 from iarnet.models.usage import InstanceReading, TrafficReading, Usage, UsageReport
 from iarnet.store.base import Store
 from iarnet.store.factory import open_store
-from tests.console.browser import assert_accessible
 from tests.contract.store.builders import GIT, ManualClock, instance, provider_state, spec
-from tests.e2e import busybox
-from tests.e2e.harness import NodeProcess, run_node, until
+from tests.support.console.browser import assert_accessible
+from tests.support.node import busybox
+from tests.support.node.harness import NodeProcess, run_node, until
 
 APP = "usage-live"
 APP_COUNT = 1000

@@ -26,11 +26,11 @@ from iarnet.models.plan import Operation
 from iarnet.models.resources import MIB, Resources
 from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.store.base import Store
-from tests.contract.faulty_provider import CallerKilled, FaultyProvider, ProviderFault
-from tests.contract.gateway_doubles import RecordingGateway, SingleItemRegistry, ignore_expected_events
 from tests.contract.store.builders import GIT, ManualClock
-from tests.hypothesis_settings import SEARCH_TIMEOUT_S, search_settings
-from tests.stores import new_store
+from tests.support.hypothesis_settings import SEARCH_TIMEOUT_S, search_settings
+from tests.support.providers.faulty_provider import CallerKilled, FaultyProvider, ProviderFault
+from tests.support.stores import new_store
+from tests.support.traffic.gateway_doubles import RecordingGateway, SingleItemRegistry, ignore_expected_events
 
 OWNER = "node"
 VERSIONS = st.tuples(st.sampled_from(["web", "db"]), st.integers(1, 2))

@@ -43,14 +43,16 @@ from iarnet.providers.exec_result import collect_exec_result
 from iarnet.providers.kubernetes.provider import CAPABILITIES
 from iarnet.providers.process.provider import PROCESS_CAPABILITIES
 from iarnet.providers.qemu.provider import QEMU_CAPABILITIES
-from tests.archives import DIRECTORY, pack_files, unpack_files
-from tests.contract.core_provider import CORE_CAPABILITIES
-from tests.contract.docker_engine import engine_url
-from tests.contract.engine_access import EngineAccess, open_engine_access
-from tests.contract.kubernetes_harness import kubernetes_harness
-from tests.contract.peer_harness import peer_harness
-from tests.contract.process_harness import process_harness
-from tests.contract.provider_harness import (
+from tests.support.archives import DIRECTORY, pack_files, unpack_files
+from tests.support.hypothesis_settings import DEEP
+from tests.support.providers.core_provider import CORE_CAPABILITIES
+from tests.support.providers.docker_engine import engine_url
+from tests.support.providers.engine_access import EngineAccess, open_engine_access
+from tests.support.providers.guests import needs_x86
+from tests.support.providers.kubernetes_harness import kubernetes_harness
+from tests.support.providers.peer_harness import peer_harness
+from tests.support.providers.process_harness import process_harness
+from tests.support.providers.provider_harness import (
     PORT,
     TIMEOUT_S,
     CoreHarness,
@@ -60,9 +62,7 @@ from tests.contract.provider_harness import (
     eventually,
     instance_spec,
 )
-from tests.contract.qemu_harness import qemu_harness
-from tests.guests import needs_x86
-from tests.hypothesis_settings import DEEP
+from tests.support.providers.qemu_harness import qemu_harness
 
 HTTP = HealthCheck(type="http", port=PORT, timeout_s=TIMEOUT_S)
 MISSING_IMAGE = "iarnet.invalid/missing:1"

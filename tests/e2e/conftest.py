@@ -5,9 +5,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.contract.docker_engine import engine_url
-from tests.e2e.harness import NodeProcess, run_node
-from tests.e2e.topology import Topology, run_topology
+from tests.support.node.harness import NodeProcess, run_node
+from tests.support.node.topology import Topology, run_topology
+from tests.support.providers.docker_engine import engine_url
 
 
 @pytest.fixture(scope="session")

@@ -14,13 +14,13 @@ import docker
 import pytest
 from playwright.sync_api import Page, expect
 
-from tests.console.browser import TIMEOUT_MS, launch_chromium
-from tests.console.temporal_ui import run_in_terminal
-from tests.contract.docker_engine import engine_url
-from tests.e2e.harness import HTTP, InstalledNode, NodeProcess, run_node
-from tests.e2e.repository import repository
-from tests.e2e.temporal_cli import Workstation
-from tests.ports import find_free_port
+from tests.support.console.browser import TIMEOUT_MS, launch_chromium
+from tests.support.console.temporal_ui import run_in_terminal
+from tests.support.node.harness import HTTP, InstalledNode, NodeProcess, run_node
+from tests.support.node.repository import repository
+from tests.support.node.temporal_cli import Workstation
+from tests.support.ports import find_free_port
+from tests.support.providers.docker_engine import engine_url
 
 COMPOSE = """
 services:

@@ -29,18 +29,18 @@ from iarnet.network.membership.credentials import Credentials
 from iarnet.network.membership.state import MembershipFiles
 from iarnet.planning.operation_batches import MIN_BATCH_SIZE
 from iarnet.store.factory import open_store
-from tests.contract.docker_engine import engine_url
-from tests.control_records import build_claim, build_state
-from tests.e2e.busybox import application, worker
-from tests.e2e.gossip_state import wait_for_cursor
-from tests.e2e.harness import NodeProcess, run_node, until
-from tests.e2e.repository import Repository, repository
-from tests.e2e.tasks import describe_script
-from tests.e2e.temporal_client import connect_client
-from tests.peers import build_peer
-from tests.ports import find_free_address
 from tests.replay.histories import save_history
-from tests.resets import get_latest_run, list_reset_points, reset_run
+from tests.support.network.control_records import build_claim, build_state
+from tests.support.network.peers import build_peer
+from tests.support.node.busybox import application, worker
+from tests.support.node.gossip_state import wait_for_cursor
+from tests.support.node.harness import NodeProcess, run_node, until
+from tests.support.node.repository import Repository, repository
+from tests.support.node.tasks import describe_script
+from tests.support.node.temporal_client import connect_client
+from tests.support.ports import find_free_address
+from tests.support.providers.docker_engine import engine_url
+from tests.support.resets import get_latest_run, list_reset_points, reset_run
 
 GOOD = "httpd -f -p 8080 -h /etc"
 BROKEN = "sh -c 'echo the ledger is torn; exit 1'"

@@ -28,8 +28,8 @@ from iarnet.providers.builds.unavailable_builder import UnavailableImageBuilder
 from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.store.sql import SqlStore
 from iarnet.traffic.gateway.noop import NoopGateway
-from tests.contract.gateway_doubles import SingleItemRegistry
-from tests.stores import new_store
+from tests.support.stores import new_store
+from tests.support.traffic.gateway_doubles import SingleItemRegistry
 from tests.workflows.release_harness import NODE, ReleaseHarness, clock, wait_for_error
 from workers.pools import ActivityGroups
 

@@ -28,8 +28,8 @@ from iarnet.providers.docker.factory import DockerOptions
 from iarnet.providers.registry import ProviderRegistry
 from iarnet.secrets.encrypted_store import EncryptedSecretStore
 from iarnet.store.sql import SqlStore
-from tests.contract.docker_engine import IMAGE, engine_url, sweeping_client
-from tests.stores import new_store
+from tests.support.providers.docker_engine import IMAGE, engine_url, sweeping_client
+from tests.support.stores import new_store
 from workers import pools
 from workers.wiring.sharing import NodeSharing
 

@@ -14,8 +14,8 @@ from iarnet.models.autoscaler import AutoscalerStatus, ScalingPolicy
 from iarnet.models.quota import Quota
 from iarnet.models.usage import InstanceReading, TrafficReading, Usage, UsageReport
 from iarnet.models.workflow_io import ChangeRequest
-from tests.rollouts import build_rollout
-from tests.stores import new_store
+from tests.support.rollouts import build_rollout
+from tests.support.stores import new_store
 from tests.workflows.release_harness import NODE, ReleaseHarness, clock, instance_name, wait_for_error
 
 

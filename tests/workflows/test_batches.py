@@ -17,7 +17,7 @@ from iarnet.models.deployment import DeploymentProgress
 from iarnet.models.workflow_io import ChangeRequest
 from iarnet.planning.operation_batches import MIN_BATCH_SIZE
 from tests.replay.histories import history_text
-from tests.stores import new_store
+from tests.support.stores import new_store
 from tests.workflows.release_harness import (
     ReleaseHarness,
     all_instance_names,

@@ -10,7 +10,7 @@ from iarnet.models.allocation import build_allocation_name
 from iarnet.models.provider import LOCAL_PROVIDER_ID
 from iarnet.models.resources import MIB, Resources
 from iarnet.models.workload import TASK_APP, TASK_EPOCH
-from tests.contract.docker_engine import IMAGE
+from tests.support.providers.docker_engine import IMAGE
 from tests.workflows.owner_node import OwnerNode, clock, open_owner, until
 from tests.workflows.test_borrowed_tasks import build_task_spec
 

@@ -11,8 +11,8 @@ from iarnet.models.devices import DeviceGrant, DeviceNeeds
 from iarnet.models.instance import LogQuery
 from iarnet.models.resources import MIB, Resources
 from iarnet.models.workload import TASK_APP, build_task_instance_name
-from tests.contract.docker_engine import IMAGE
-from tests.devices import create_device
+from tests.support.providers.devices import create_device
+from tests.support.providers.docker_engine import IMAGE
 from tests.workflows.owner_node import build_spec, open_owner
 
 pytestmark = [pytest.mark.docker, pytest.mark.slow]

@@ -14,7 +14,7 @@ from iarnet.models.provider import LOCAL_PROVIDER_ID
 from iarnet.models.resources import MIB, Resources
 from iarnet.models.scheduler import ProviderAttributes
 from iarnet.models.workload import TASK_APP, TASK_EPOCH, build_task_instance_name
-from tests.contract.docker_engine import IMAGE
+from tests.support.providers.docker_engine import IMAGE
 from tests.workflows.owner_node import CAPACITY, OwnerNode, build_spec, open_owner, until
 
 pytestmark = pytest.mark.docker

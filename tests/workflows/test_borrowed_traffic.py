@@ -23,9 +23,9 @@ from iarnet.models.traffic import Service
 from iarnet.network.base import PeerMethods
 from iarnet.store.sql import SqlStore
 from iarnet.traffic.gateway.peer import PeerGateway
-from tests.integration.gateway_harness import GIT, eventually_closed, http_get
-from tests.ports import find_free_port
-from tests.stores import new_store
+from tests.support.ports import find_free_port
+from tests.support.stores import new_store
+from tests.support.traffic.gateway_harness import GIT, eventually_closed, http_get
 from tests.workflows.owner_node import OwnerNode, build_spec, clock, open_owner, until
 from workers.wiring.gateways import open_node_gateways
 

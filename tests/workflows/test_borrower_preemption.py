@@ -11,7 +11,7 @@ from iarnet.models.preemption import Preemption
 from iarnet.models.provider import LOCAL_PROVIDER_ID
 from iarnet.models.resources import MIB, Resources
 from iarnet.models.workload import TASK_EPOCH, build_task_instance_name
-from tests.contract.docker_engine import IMAGE
+from tests.support.providers.docker_engine import IMAGE
 from tests.workflows.owner_node import CAPACITY, OwnerNode, clock, open_owner, until
 from tests.workflows.test_borrowed_tasks import build_task_spec
 

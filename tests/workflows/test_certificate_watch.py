@@ -26,7 +26,7 @@ from iarnet.store.sql import SqlStore
 from iarnet.traffic.certificates.base import IssuedCertificate, PublishChallenge
 from iarnet.traffic.certificates.internal_ca import InternalCA
 from iarnet.traffic.gateway.noop import NoopGateway
-from tests.stores import new_store
+from tests.support.stores import new_store
 from workers.node import utc_now
 from workers.sandbox import create_workflow_runner
 from workflows.registry import WORKFLOWS

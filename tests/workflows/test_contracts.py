@@ -12,7 +12,7 @@ from temporalio.workflow import ActivityCancellationType
 from activities import options
 from activities.options import SHARED_TASK_QUEUE
 from iarnet.models.base import Value
-from tests.stores import new_store
+from tests.support.stores import new_store
 from tests.workflows.release_harness import ReleaseHarness, clock, wait_for_error
 from workflows.registry import WORKFLOWS
 

@@ -21,8 +21,8 @@ from iarnet.models.peer_feed import FollowPeersInput, GossipState, PeerChangeBat
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from iarnet.store import peers
 from iarnet.store.sql import SqlStore
-from tests.peers import LAST_SEEN, build_peer
-from tests.stores import new_store
+from tests.support.network.peers import LAST_SEEN, build_peer
+from tests.support.stores import new_store
 from workers import pools
 from workers.process.grpc_server import run_in_background
 from workers.recovery.missing_workflows import ensure_gossip, run_gossip_restart_loop

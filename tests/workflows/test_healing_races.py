@@ -9,7 +9,7 @@ from temporalio.client import Client
 
 from iarnet.models.activity_io import ProviderEventBatch
 from iarnet.models.provider import ProviderEvent
-from tests.stores import new_store
+from tests.support.stores import new_store
 from tests.workflows.release_harness import ReleaseHarness, all_instance_names, clock, instance_name, wait_for_error
 
 

@@ -18,7 +18,7 @@ from iarnet.models.instance import Instance
 from iarnet.models.provider import ProviderEvent
 from iarnet.models.watch_state import AutoRestartHold, HealthWatchState, RestartHistory
 from iarnet.models.workflow_io import ChangeRequest
-from tests.e2e import harness
+from tests.support.node import harness
 from workers.sandbox import create_workflow_runner
 from workflows.registry import WORKFLOWS
 from workflows.runtime.interceptor import WorkflowFailureInterceptor

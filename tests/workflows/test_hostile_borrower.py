@@ -18,8 +18,8 @@ from iarnet.models.container import ContainerOptions
 from iarnet.models.instance import InstanceSpec, LogQuery, PortBinding
 from iarnet.models.resources import MIB
 from iarnet.providers.docker.borrowed_images import name_borrowed_image
-from tests.contract.docker_engine import IMAGE, engine_url
-from tests.ports import find_free_port
+from tests.support.ports import find_free_port
+from tests.support.providers.docker_engine import IMAGE, engine_url
 from tests.workflows.owner_node import OwnerNode, build_spec, open_owner, until
 
 pytestmark = [pytest.mark.docker, pytest.mark.slow]

@@ -29,7 +29,7 @@ from iarnet.models.resources import MIB, Resources
 from iarnet.models.sharing import PeerLease
 from iarnet.models.variables import format_secret_reference
 from iarnet.providers.docker.borrowed_images import name_borrower_repository
-from tests.contract.docker_engine import IMAGE, engine_url
+from tests.support.providers.docker_engine import IMAGE, engine_url
 from tests.workflows.owner_node import CAPACITY, OwnerNode, build_spec, clock, open_owner, until
 
 pytestmark = pytest.mark.docker

@@ -9,7 +9,7 @@ import pytest
 from temporalio.client import Client
 
 from activities.options import SHARED_TASK_QUEUE
-from tests.stores import new_store
+from tests.support.stores import new_store
 from tests.workflows.release_harness import ReleaseHarness, all_instance_names, clock, instance_name, wait_for_error
 from workers.recovery.missing_workflows import start_missing_workflows
 

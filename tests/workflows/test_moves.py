@@ -17,7 +17,7 @@ from iarnet.models.move import MoveRequest, OpenMoveInput
 from iarnet.models.provider import ProviderStatus
 from iarnet.models.volume_helper import HELPER_COMPONENT
 from iarnet.models.workflow_io import ChangeRequest
-from tests.contract.provider_harness import eventually
+from tests.support.providers.provider_harness import eventually
 from tests.workflows.move_harness import APP, DirectoryProvider, MoveHarness, run_move_harness
 from tests.workflows.release_harness import NAMES, NODE, instance_name, no_hook, wait_for_error
 

@@ -21,9 +21,9 @@ from iarnet.models.volume_helper import HELPER_IMAGE
 from iarnet.providers.builds.unavailable_builder import UnavailableImageBuilder
 from iarnet.providers.exec_result import collect_exec_result
 from iarnet.providers.peer.provider import PeerProvider
-from tests.contract.peer_harness import create_peer_pair
-from tests.contract.provider_harness import PlainSecrets, docker_harness, eventually
-from tests.stores import new_store
+from tests.support.providers.peer_harness import create_peer_pair
+from tests.support.providers.provider_harness import PlainSecrets, docker_harness, eventually
+from tests.support.stores import new_store
 from tests.workflows.move_harness import APP, MoveHarness
 from tests.workflows.release_harness import NODE, clock, wait_for_error
 

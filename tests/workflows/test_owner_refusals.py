@@ -9,7 +9,7 @@ from temporalio.client import Client
 from iarnet.errors import InsufficientCapacity
 from iarnet.models.provider import ProviderHealth, ProviderState
 from iarnet.providers.memory.provider import MemoryProvider
-from tests.stores import new_store
+from tests.support.stores import new_store
 from tests.workflows.release_harness import NODE, ReleaseHarness, all_instance_names, clock, wait_for_error
 
 

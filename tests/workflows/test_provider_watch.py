@@ -16,7 +16,7 @@ from iarnet.models.activity_io import FollowProviderInput, ProviderEventBatch
 from iarnet.models.provider import ProviderInfo
 from iarnet.models.watch_state import ProviderWatchState
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
-from tests.e2e import harness
+from tests.support.node import harness
 from workers.recovery.missing_workflows import ensure_provider_watch
 from workers.sandbox import create_workflow_runner
 from workflows.registry import WORKFLOWS

@@ -18,7 +18,7 @@ from iarnet.models.lease import Lease
 from iarnet.models.provider import ProviderState
 from iarnet.models.resources import Resources
 from iarnet.models.traffic import Endpoint, EndpointState
-from tests.stores import new_store
+from tests.support.stores import new_store
 from tests.workflows.release_harness import (
     NAMES,
     NODE,

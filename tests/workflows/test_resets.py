@@ -11,8 +11,8 @@ from temporalio.exceptions import ApplicationError
 from activities.options import SHARED_TASK_QUEUE
 from iarnet.models.access import ACTOR_MEMO_KEY, SYSTEM_ACTOR
 from iarnet.planning.operation_batches import MIN_BATCH_SIZE
-from tests.resets import Run, get_latest_run, list_reset_points, reset_run
-from tests.stores import new_store
+from tests.support.resets import Run, get_latest_run, list_reset_points, reset_run
+from tests.support.stores import new_store
 from tests.workflows.release_harness import (
     ReleaseHarness,
     all_instance_names,

@@ -12,7 +12,7 @@ from iarnet.federation.sharing.scoped_provider import MemberScope
 from iarnet.models.network import Member
 from iarnet.models.provider import ProviderState
 from iarnet.models.workload import TASK_APP
-from tests.contract.process_harness import process_harness
+from tests.support.providers.process_harness import process_harness
 from tests.workflows.owner_node import OwnerNode, build_spec, clock, open_owner
 
 pytestmark = pytest.mark.docker

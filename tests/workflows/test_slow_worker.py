@@ -16,7 +16,7 @@ from activities.event_deduplication import EventDeduplicationInterceptor
 from activities.options import LOCAL_ACTIVITY_OPTIONS, LOOKUP_OPTIONS, WORKFLOW_TASK_TIMEOUT
 from iarnet.models.app import AppEvent
 from iarnet.store.sql import SqlStore
-from tests.stores import new_store
+from tests.support.stores import new_store
 from workers.temporal import adaptive_timeouts
 from workers.temporal.adaptive_timeouts import AdaptiveTimeoutInterceptor
 

@@ -15,9 +15,9 @@ from iarnet.models.traffic import AppNetwork
 from iarnet.models.workflow_io import ChangeRequest
 from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.traffic.gateway.noop import NoopGateway
-from tests.contract.gateway_doubles import SingleItemRegistry
-from tests.integration.gateway_harness import eventually
-from tests.stores import new_store
+from tests.support.stores import new_store
+from tests.support.traffic.gateway_doubles import SingleItemRegistry
+from tests.support.traffic.gateway_harness import eventually
 from tests.workflows.release_harness import NAMES, NODE, ReleaseHarness, clock, instance_name, wait_for_error
 from workers.pools import ActivityGroups
 

@@ -23,7 +23,7 @@ from iarnet.models.source import GitSource
 from iarnet.secrets.encrypted_store import EncryptedSecretStore
 from iarnet.store.factory import open_store
 from iarnet.store.sql import SqlStore
-from tests.stores import create_audit_log
+from tests.support.stores import create_audit_log
 from tools.bench.load_generator import LoadGenerator
 from tools.bench.options import Options
 from tools.bench.report import BenchmarkResult, format_latencies

@@ -18,10 +18,10 @@ from playwright.sync_api import Browser, Locator, Page, expect
 
 from iarnet.models.source import GitSource
 from iarnet.store.factory import open_store
-from tests.console.browser import DESKTOP, TIMEOUT_MS, launch_chromium, run_setup
-from tests.contract.docker_engine import engine_url
-from tests.e2e.busybox import application, worker
-from tests.e2e.harness import NodeProcess, run_node
+from tests.support.console.browser import DESKTOP, TIMEOUT_MS, launch_chromium, run_setup
+from tests.support.node.busybox import application, worker
+from tests.support.node.harness import NodeProcess, run_node
+from tests.support.providers.docker_engine import engine_url
 from tools.bench.load_generator import LoadGenerator
 from tools.bench.options import Options
 from tools.bench.report import BenchmarkResult

@@ -11,10 +11,10 @@ from pathlib import Path
 import docker
 import psutil
 
-from tests.e2e.busybox import application, component, worker
-from tests.e2e.engine import find_container
-from tests.e2e.harness import InstalledNode, NodeProcess, run_node, until
-from tests.e2e.resume_time import measure_resume_s
+from tests.support.node.busybox import application, component, worker
+from tests.support.node.engine import find_container
+from tests.support.node.harness import InstalledNode, NodeProcess, run_node, until
+from tests.support.node.resume_time import measure_resume_s
 from tools.bench.docker_engine import engine_url
 from tools.bench.load_generator import LoadGenerator
 from tools.bench.options import Options

@@ -15,9 +15,9 @@ from pathlib import Path
 
 import docker
 
-from tests.contract.docker_engine import IMAGE
-from tests.e2e.busybox import SERVE, application, component
-from tests.e2e.harness import InstalledNode, NodeProcess, run_node
+from tests.support.node.busybox import SERVE, application, component
+from tests.support.node.harness import InstalledNode, NodeProcess, run_node
+from tests.support.providers.docker_engine import IMAGE
 from tools.bench.docker_engine import engine_url
 from tools.bench.load_generator import LoadGenerator
 from tools.bench.options import Options

@@ -19,7 +19,7 @@ from typing import Any
 
 import httpx
 
-from tests.e2e.harness import NodeProcess, run_node
+from tests.support.node.harness import NodeProcess, run_node
 from tools.bench.docker_engine import engine_url
 
 _MAX_ASSETS = 10

@@ -13,10 +13,10 @@ from typing import NamedTuple, Protocol
 
 import httpx
 
-from tests.contract.docker_engine import IMAGE
-from tests.e2e.busybox import SERVE, application, server
-from tests.e2e.cluster import ClusterNode, wait_for_convergence
-from tests.e2e.harness import HTTP, until
+from tests.support.node.busybox import SERVE, application, server
+from tests.support.node.cluster import ClusterNode, wait_for_convergence
+from tests.support.node.harness import HTTP, until
+from tests.support.providers.docker_engine import IMAGE
 from tools.bench.docker_engine import engine_url
 from tools.bench.load_generator import LoadGenerator
 from tools.bench.nomad import NomadCluster

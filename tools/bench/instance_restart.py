@@ -10,10 +10,10 @@ from pathlib import Path
 import docker
 import httpx
 
-from tests.contract.docker_engine import IMAGE
-from tests.e2e.busybox import SERVE, application, server
-from tests.e2e.engine import find_container
-from tests.e2e.harness import HTTP, InstalledNode, run_node, until
+from tests.support.node.busybox import SERVE, application, server
+from tests.support.node.engine import find_container
+from tests.support.node.harness import HTTP, InstalledNode, run_node, until
+from tests.support.providers.docker_engine import IMAGE
 from tools.bench.docker_engine import engine_url
 from tools.bench.gateway_fixture import free_port
 from tools.bench.load_generator import LoadGenerator

@@ -10,10 +10,10 @@ from pathlib import Path
 from typing import Any
 
 from iarnet.providers.kubernetes.names import COMPONENT_LABEL
-from tests.e2e.busybox import application, server
-from tests.e2e.harness import NodeProcess, until
-from tests.e2e.kubernetes_node import ALL_KINDS, list_objects, run_cluster_node
-from tests.kubernetes_cluster import KubernetesCluster, run_private_cluster
+from tests.support.node.busybox import application, server
+from tests.support.node.harness import NodeProcess, until
+from tests.support.node.kubernetes_node import ALL_KINDS, list_objects, run_cluster_node
+from tests.support.providers.kubernetes_cluster import KubernetesCluster, run_private_cluster
 from tools.bench.deploy_time import DEPTH, DependencyGraph, layered_graph
 from tools.bench.load_generator import LoadGenerator
 from tools.bench.options import Options

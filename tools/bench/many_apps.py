@@ -11,8 +11,8 @@ from pathlib import Path
 
 import psutil
 
-from tests.e2e.busybox import SERVE, application, component
-from tests.e2e.harness import NodeProcess
+from tests.support.node.busybox import SERVE, application, component
+from tests.support.node.harness import NodeProcess
 from tools.bench.gateway_fixture import cpu_s
 from tools.bench.load_generator import LoadGenerator
 from tools.bench.options import Options

@@ -9,9 +9,9 @@ from typing import Any
 
 from iarnet.models.resources import MIB
 from iarnet.models.volume_helper import HELPER_IMAGE
-from tests.contract.docker_engine import IMAGE
-from tests.e2e.busybox import application, server
-from tests.e2e.cluster import ClusterNode
+from tests.support.node.busybox import application, server
+from tests.support.node.cluster import ClusterNode
+from tests.support.providers.docker_engine import IMAGE
 from tools.bench.load_generator import LoadGenerator
 from tools.bench.options import Options
 from tools.bench.peer_network import run_network

@@ -9,7 +9,7 @@ from typing import Any
 
 import httpx
 
-from tests.e2e.harness import HTTP, until
+from tests.support.node.harness import HTTP, until
 from tools.bench.docker_engine import ROOT
 from tools.cluster.engines import Engine, create_engine
 from tools.cluster.hosts import Host, Internet

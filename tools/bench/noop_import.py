@@ -18,7 +18,7 @@ from iarnet.providers.builds.unavailable_builder import UnavailableImageBuilder
 from iarnet.sources.git import GitSourceStore
 from iarnet.sources.subprocess_runner import run_process
 from iarnet.store.factory import open_store
-from tests.e2e.repository import example
+from tests.support.node.repository import example
 from tools.bench.gateway_fixture import clock, make_secret_store
 from tools.bench.load_generator import LoadGenerator
 from tools.bench.options import Options

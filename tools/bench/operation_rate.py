@@ -12,8 +12,8 @@ from temporalio.testing import WorkflowEnvironment
 
 from iarnet.config.settings import Settings
 from iarnet.providers.memory.provider import MemoryProvider
-from tests.e2e.busybox import SERVE, application, component
-from tests.e2e.topology import run_topology
+from tests.support.node.busybox import SERVE, application, component
+from tests.support.node.topology import run_topology
 from tools.bench.gateway_fixture import cpu_s
 from tools.bench.load_generator import LoadGenerator
 from tools.bench.options import Options

@@ -5,8 +5,8 @@ import statistics
 import time
 from pathlib import Path
 
-from tests.e2e.busybox import application, server
-from tests.e2e.cluster import ClusterNode
+from tests.support.node.busybox import application, server
+from tests.support.node.cluster import ClusterNode
 from tools.bench.deploy_time import DependencyGraph, layered_graph
 from tools.bench.load_generator import LoadGenerator
 from tools.bench.options import Options

@@ -5,9 +5,9 @@ from collections.abc import Collection, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from tests.contract.docker_engine import IMAGE
-from tests.e2e.cluster import Cluster, ClusterNode, create_cluster, start_network
-from tests.e2e.harness import until
+from tests.support.node.cluster import Cluster, ClusterNode, create_cluster, start_network
+from tests.support.node.harness import until
+from tests.support.providers.docker_engine import IMAGE
 from tools.bench.docker_engine import engine_url
 
 

@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from iarnet.config.settings import load_settings
-from tests.e2e.topology import Topology, run_topology
+from tests.support.node.topology import Topology, run_topology
 from tools.bench.in_process_node import InProcessNode, run_in_process_node
 from tools.bench.load_generator import LoadGenerator
 from tools.bench.options import Options

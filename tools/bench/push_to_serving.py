@@ -16,12 +16,12 @@ from secrets import token_hex
 
 import httpx
 
-from tests.contract.docker_engine import IMAGE
-from tests.e2e.harness import HTTP, InstalledNode, NodeProcess, run_node, until
-from tests.e2e.load import generate_load
-from tests.e2e.repository import Repository, repository
-from tests.ports import find_free_port
-from tests.webhooks import build_push
+from tests.support.node.harness import HTTP, InstalledNode, NodeProcess, run_node, until
+from tests.support.node.load import generate_load
+from tests.support.node.repository import Repository, repository
+from tests.support.ports import find_free_port
+from tests.support.providers.docker_engine import IMAGE
+from tests.support.webhooks import build_push
 from tools.bench.docker_engine import ROOT, engine_url
 from tools.bench.load_generator import LoadGenerator
 from tools.bench.options import Options

@@ -12,8 +12,8 @@ from urllib.parse import urlsplit
 
 import docker
 
-from tests.e2e.harness import InstalledNode, NodeProcess, run_node
-from tests.e2e.repository import example
+from tests.support.node.harness import InstalledNode, NodeProcess, run_node
+from tests.support.node.repository import example
 from tools.bench.docker_engine import engine_url
 from tools.bench.load_generator import LoadGenerator, RunningLoad
 from tools.bench.options import Options

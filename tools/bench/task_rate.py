@@ -11,8 +11,8 @@ from pathlib import Path
 
 import docker
 
-from tests.e2e.harness import InstalledNode, NodeProcess, run_node, until
-from tests.e2e.tasks import IMAGE, MIB, describe_script, submit, wait_for_end
+from tests.support.node.harness import InstalledNode, NodeProcess, run_node, until
+from tests.support.node.tasks import IMAGE, MIB, describe_script, submit, wait_for_end
 from tools.bench.docker_engine import engine_url
 from tools.bench.load_generator import LoadGenerator
 from tools.bench.nomad import NomadCluster

@@ -4,7 +4,7 @@ import statistics
 import time
 from pathlib import Path
 
-from tests.e2e.busybox import SERVE, application, component
+from tests.support.node.busybox import SERVE, application, component
 from tools.bench.in_process_node import InProcessNode, run_in_process_node
 from tools.bench.load_generator import LoadGenerator
 from tools.bench.options import Options

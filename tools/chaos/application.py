@@ -3,7 +3,7 @@
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 
-from tests.e2e.busybox import component
+from tests.support.node.busybox import component
 
 _COMMAND = "httpd -f -p 8080 -h /etc"
 

@@ -8,7 +8,7 @@ from functools import partial
 from pathlib import Path
 from random import Random
 
-from tests.e2e.harness import NodeProcess, until
+from tests.support.node.harness import NodeProcess, until
 from tools.chaos.environments import MemoryEnvironment, create_memory_node, run_memory_node
 from tools.chaos.node import CLOCK_OFFSET_VARIABLE
 from tools.chaos.process_faults import Fault, kill_node

@@ -14,7 +14,7 @@ from random import Random
 import psutil
 
 from tests.conftest import skip_missing
-from tests.e2e.harness import NodeProcess, until
+from tests.support.node.harness import NodeProcess, until
 from tools.chaos.environments import MemoryEnvironment, create_memory_node, run_memory_node
 from tools.chaos.process_faults import Fault
 

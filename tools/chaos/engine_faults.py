@@ -12,9 +12,9 @@ from random import Random
 import docker
 import requests
 
-from tests.contract.docker_engine import IMAGE, engine_url, sweeping_client
-from tests.e2e.harness import NodeProcess, until
-from tests.e2e.node_fork import exit_with_parent
+from tests.support.node.harness import NodeProcess, until
+from tests.support.node.node_fork import exit_with_parent
+from tests.support.providers.docker_engine import IMAGE, engine_url, sweeping_client
 from tools.chaos.environments import RECOVERY_TIMEOUT_S, DockerEnvironment, is_provider_reachable
 from tools.chaos.process_faults import Fault, kill_node
 

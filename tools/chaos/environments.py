@@ -12,8 +12,8 @@ import docker.errors
 
 from iarnet.providers.docker.container_spec import APP_LABEL, COMPONENT_LABEL, NAME_LABEL, OWNER_LABEL
 from iarnet.providers.memory.provider import MemoryProvider
-from tests.contract.docker_engine import engine_url, sweeping_client
-from tests.e2e.harness import NodeProcess
+from tests.support.node.harness import NodeProcess
+from tests.support.providers.docker_engine import engine_url, sweeping_client
 from tools.chaos import memory_provider, process_faults
 from tools.chaos.application import DEFAULT_APPLICATION, Application
 from tools.chaos.node import PROVIDER_SOCKET_VARIABLE, run_node

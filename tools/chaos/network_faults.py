@@ -11,9 +11,9 @@ from pathlib import Path
 from random import Random
 from threading import Event
 
-from tests.contract.docker_engine import engine_url, sweeping_client
-from tests.e2e.harness import NodeProcess, until
-from tests.e2e.socket_proxy import SocketProxy
+from tests.support.node.harness import NodeProcess, until
+from tests.support.node.socket_proxy import SocketProxy
+from tests.support.providers.docker_engine import engine_url, sweeping_client
 from tools.chaos.environments import RECOVERY_TIMEOUT_S, DockerEnvironment, is_provider_reachable
 from tools.chaos.process_faults import Fault, kill_node
 

@@ -10,7 +10,7 @@ from typing import Any
 
 import psutil
 
-from tests.e2e.harness import NodeProcess, until
+from tests.support.node.harness import NodeProcess, until
 
 _RECOVERY_TIMEOUT_S = 60.0
 

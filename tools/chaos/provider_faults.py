@@ -21,11 +21,11 @@ from iarnet.providers.kubernetes.names import (
     OWNER_LABEL,
     REPLICA_LABEL,
 )
-from tests.e2e.busybox import server
-from tests.e2e.harness import NodeProcess, until
-from tests.e2e.mixed_network import Network, create_mixed_network, proxy_to
-from tests.e2e.test_traffic_across_nodes import API
-from tests.kubernetes_cluster import run_private_cluster
+from tests.e2e.traffic.test_traffic_across_nodes import API
+from tests.support.node.busybox import server
+from tests.support.node.harness import NodeProcess, until
+from tests.support.node.mixed_network import Network, create_mixed_network, proxy_to
+from tests.support.providers.kubernetes_cluster import run_private_cluster
 from tools.chaos import process_faults
 from tools.chaos.application import Application
 from tools.chaos.environments import (

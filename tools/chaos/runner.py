@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from random import Random
 from threading import Event
 
-from tests.e2e.busybox import application
+from tests.support.node.busybox import application
 from tools.chaos.environments import ChaosEnvironment
 from tools.chaos.workload import AcceptedChange, SimulatedUser
 

@@ -16,9 +16,9 @@ import psutil
 from sqlalchemy import text
 from sqlalchemy.ext.asyncio import create_async_engine
 
-from tests.e2e.harness import until
-from tests.e2e.node_fork import exit_with_parent
-from tests.e2e.topology import Api, Worker, run_topology
+from tests.support.node.harness import until
+from tests.support.node.node_fork import exit_with_parent
+from tests.support.node.topology import Api, Worker, run_topology
 from tools.chaos import memory_provider
 from tools.chaos.environments import MemoryEnvironment
 from tools.chaos.node import PROVIDER_SOCKET_VARIABLE, READY_MESSAGE, run_api, run_worker

@@ -12,7 +12,7 @@ from typing import Any
 import httpx
 
 from iarnet.planning.operation_batches import MIN_BATCH_SIZE
-from tests.e2e.harness import NodeProcess
+from tests.support.node.harness import NodeProcess
 
 CHANGE_TIMEOUT_S = 180.0
 """An accepted change that has not finished by then counts as lost. Requests are retried for as long."""

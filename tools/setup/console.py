@@ -17,7 +17,7 @@ from paths import Stopwatch, cache_directory, exclusive_lock, print_progress, ru
 
 ROOT = Path(__file__).resolve().parents[2]
 WEB = ROOT / "web"
-OIDC_PROVIDER = ROOT / "tests" / "oidc_provider"
+OIDC_PROVIDER = ROOT / "tests" / "support" / "oidc_provider"
 OUTPUT = ROOT / "api" / "console" / "static"
 SCHEMA = WEB / "src" / "api" / "schema.d.ts"
 OPENAPI_DOCUMENT = ROOT / "docs" / "schemas" / "openapi.json"

@@ -1,4 +1,4 @@
-"""Runs one client call for `tests/e2e/test_sdks.py`, which describes the arguments and the output."""
+"""Runs one client call for `tests/e2e/api/test_sdks.py`, which describes the arguments and the output."""
 
 import asyncio
 import json

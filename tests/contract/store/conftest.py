@@ -7,8 +7,8 @@ import pytest
 
 from iarnet.store.factory import open_store
 from iarnet.store.sql import SqlStore
-from tests.contract.postgres import reset_database, temporary_cluster
 from tests.contract.store.builders import ManualClock
+from tests.support.postgres import reset_database, temporary_cluster
 
 
 @pytest.fixture

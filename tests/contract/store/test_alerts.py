@@ -23,7 +23,7 @@ from tests.contract.store.builders import COMMIT, GIT, NAME, ManualClock, instan
 
 
 class RecordingSender(NotificationSender):
-    """Records messages. The real sender is tested in `tests/unit/alerts` and end to end."""
+    """Records messages. The real sender is tested in `tests/unit/monitoring/alerts` and end to end."""
 
     def __init__(self) -> None:
         self.is_up = True

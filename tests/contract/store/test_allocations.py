@@ -17,7 +17,7 @@ from iarnet.store.sql import SqlStore
 from iarnet.tasks.allocation_queue import end_overdue_requests, start_members
 from iarnet.tasks.allocations import AllocationService
 from tests.contract.store.builders import ManualClock
-from tests.unit.placement.test_task_queue import build_provider, build_spec, build_tasks
+from tests.unit.scheduling.queue.test_task_queue import build_provider, build_spec, build_tasks
 
 PROVIDER = build_provider("p", 40)
 

@@ -17,7 +17,7 @@ from iarnet.models.resources import MIB, Resources
 from iarnet.store.factory import open_database, open_store
 from iarnet.store.sql import SqlStore
 from tests.contract.store.builders import GIT, ManualClock, begin_input, lease
-from tests.stores import create_audit_log
+from tests.support.stores import create_audit_log
 
 FOUR_MIB = {"box": Resources(memory_bytes=4 * MIB)}
 TAMPERING = {

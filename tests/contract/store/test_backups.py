@@ -14,7 +14,7 @@ from iarnet.models.backup_target import BackupTarget
 from iarnet.models.deployment import DeploymentFailure
 from iarnet.models.source import GitSource
 from iarnet.store.base import Store
-from tests.backups import MIDNIGHT, build_backup
+from tests.support.data.backups import MIDNIGHT, build_backup
 
 GIT = GitSource(url="https://example.com/shop.git")
 TARGET = BackupTarget(name="nas", project="default", kind="directory", location="/mnt/nas")

@@ -17,7 +17,6 @@ from iarnet.models.resources import GIB, Resources
 from iarnet.store import tables
 from iarnet.store.factory import open_database, open_store
 from iarnet.store.sql import SqlStore
-from tests.contract.postgres import execute_sql, reset_database
 from tests.contract.store.builders import (
     GIT,
     NAME,
@@ -31,8 +30,9 @@ from tests.contract.store.builders import (
 )
 from tests.contract.store.test_domains import certificate, domain
 from tests.contract.store.test_task_templates import build_template
-from tests.network_credentials import InMemoryNetwork
-from tests.peers import build_peer
+from tests.support.network.network_credentials import InMemoryNetwork
+from tests.support.network.peers import build_peer
+from tests.support.postgres import execute_sql, reset_database
 
 Watch = AsyncGenerator[ChangeBatch, None]
 SHOP = {("app", "shop")}

@@ -8,8 +8,8 @@ from iarnet.models.deployment import Deployment
 from iarnet.models.source import GitSource
 from iarnet.models.traffic import Route, RouteBackend
 from iarnet.store.sql import SqlStore
-from tests.control_records import CREATED_AT, build_record, build_state
-from tests.network_credentials import InMemoryNetwork
+from tests.support.network.control_records import CREATED_AT, build_record, build_state
+from tests.support.network.network_credentials import InMemoryNetwork
 
 ADOPTION = Deployment(
     id="shop.1",

@@ -20,7 +20,7 @@ from iarnet.scheduling.queue.task_lifecycle import decide_attempt, end_attempt, 
 from iarnet.store.factory import open_store
 from iarnet.store.sql import SqlStore
 from tests.contract.store.builders import ManualClock, lease
-from tests.unit.placement.test_devices import (
+from tests.unit.scheduling.placement.test_devices import (
     FPGA,
     ONE_FPGA,
     build_gpu,
@@ -29,7 +29,7 @@ from tests.unit.placement.test_devices import (
     find_shortage,
     lend,
 )
-from tests.unit.placement.test_task_queue import NOW, build_tasks
+from tests.unit.scheduling.queue.test_task_queue import NOW, build_tasks
 
 HOST = build_host(build_gpu("a"), build_gpu("b"), FPGA)
 # More than there is, so that only the devices can refuse a lease.

@@ -16,8 +16,8 @@ from iarnet.store.factory import open_database, open_store
 from iarnet.store.schema_upgrade import HEAD_REVISION
 from iarnet.store.sqlite import SqliteDatabase
 from iarnet.store.tables import metadata
-from tests.contract.postgres import execute_sql, reset_database
 from tests.contract.store.builders import GIT, ManualClock
+from tests.support.postgres import execute_sql, reset_database
 
 
 async def test_data_survives_reopening(url: str, clock: ManualClock) -> None:

@@ -15,7 +15,7 @@ from iarnet.scheduling.queue.task_lifecycle import (
 )
 from iarnet.store.sql import SqlStore
 from tests.contract.store.test_tasks import PROVIDER, list_states
-from tests.unit.placement.test_task_queue import NOW, build_spec, build_tasks
+from tests.unit.scheduling.queue.test_task_queue import NOW, build_spec, build_tasks
 
 
 async def assign(store: SqlStore, members: list[Task], slots: int = 10) -> bool:

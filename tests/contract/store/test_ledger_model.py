@@ -15,7 +15,7 @@ from iarnet.models.resources import Resources
 from iarnet.store.base import Store
 from iarnet.store.factory import open_store
 from tests.contract.store.builders import ManualClock, lease
-from tests.hypothesis_settings import SEARCH_TIMEOUT_S, search_settings
+from tests.support.hypothesis_settings import SEARCH_TIMEOUT_S, search_settings
 
 IDS = st.sampled_from("abcd")
 PROVIDERS = st.sampled_from(["box", "cloud"])

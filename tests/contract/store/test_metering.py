@@ -20,8 +20,17 @@ from iarnet.store.ledger import release_leases, reserve_leases
 from iarnet.store.sql import SqlStore
 from iarnet.tasks.allocations import AllocationService
 from tests.contract.store.builders import GIT, ManualClock, lease
-from tests.unit.placement.test_task_queue import build_tasks
-from tests.usage_records import HOUR, PLENTY, build_peer_lease, lend, report, reserve, save_provider, sum_cost
+from tests.support.monitoring.usage_records import (
+    HOUR,
+    PLENTY,
+    build_peer_lease,
+    lend,
+    report,
+    reserve,
+    save_provider,
+    sum_cost,
+)
+from tests.unit.scheduling.queue.test_task_queue import build_tasks
 
 POOL = build_allocation_name("pool")
 

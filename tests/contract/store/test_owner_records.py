@@ -11,7 +11,15 @@ from iarnet.monitoring.metering.reports import build_report
 from iarnet.store import costs
 from iarnet.store.sql import SqlStore
 from tests.contract.store.builders import ManualClock
-from tests.usage_records import HOUR, build_peer_lease, lend, report, reserve, save_provider, select_all
+from tests.support.monitoring.usage_records import (
+    HOUR,
+    build_peer_lease,
+    lend,
+    report,
+    reserve,
+    save_provider,
+    select_all,
+)
 
 
 def build_record(clock: ManualClock, number: int | None, **fields: Any) -> OwnerRecord:

@@ -12,7 +12,7 @@ from iarnet.models.resources import Resources
 from iarnet.network.peer_sink import open_peer_sink
 from iarnet.store import events, peers
 from iarnet.store.factory import open_store
-from tests.peers import LAST_SEEN, build_peer, build_provider
+from tests.support.network.peers import LAST_SEEN, build_peer, build_provider
 
 
 async def list_kinds(store, node="here"):

@@ -6,7 +6,7 @@ from iarnet.errors import AlreadyExists, Conflict, NotFound
 from iarnet.models.pool import Pool, PoolNode
 from iarnet.scheduling.queue.task_lifecycle import request_stop
 from iarnet.store.sql import SqlStore
-from tests.unit.placement.test_task_queue import NOW, build_peer, build_spec, build_tasks
+from tests.unit.scheduling.queue.test_task_queue import NOW, build_peer, build_spec, build_tasks
 
 POOL = Pool(name="fast", nodes=(PoolNode(id="a", name="b"),), actor="me", updated_at=NOW)
 

@@ -16,7 +16,7 @@ from iarnet.models.task import Task
 from iarnet.store.factory import open_store
 from iarnet.store.sql import SqlStore
 from tests.contract.store.builders import GIT, ManualClock, lease, provider_state
-from tests.unit.placement.test_task_queue import build_provider, build_spec, build_tasks
+from tests.unit.scheduling.queue.test_task_queue import build_provider, build_spec, build_tasks
 
 ROOM = Resources(memory_bytes=64 * GIB, storage_bytes=64 * GIB, gpu_millis=8000)
 LIMITS = {"box": ROOM, "cloud": ROOM}

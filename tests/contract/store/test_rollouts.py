@@ -5,7 +5,7 @@ import pytest
 from iarnet.errors import NotFound
 from iarnet.models.source import GitSource
 from iarnet.store.sql import SqlStore
-from tests.rollouts import START, build_rollout
+from tests.support.rollouts import START, build_rollout
 
 
 @pytest.fixture(autouse=True)

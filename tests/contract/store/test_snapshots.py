@@ -15,8 +15,8 @@ from iarnet.store.factory import open_database, open_store
 from iarnet.store.snapshots import find_owner, load_snapshot, write_snapshot
 from iarnet.store.sql import SqlStore
 from iarnet.store.tables import metadata
-from tests.contract.postgres import reset_database
 from tests.contract.store.builders import GIT, ManualClock, begin_input, lease, provider_state, revision, spec
+from tests.support.postgres import reset_database
 
 pytestmark = pytest.mark.slow
 

@@ -23,7 +23,7 @@ from iarnet.store.base import Store
 from iarnet.store.deployments import _APP_STATUS_BY_CAUSE, SUPERSEDED_FAILURE
 from iarnet.store.factory import open_store
 from tests.contract.store.builders import ManualClock, instance, revision, spec
-from tests.hypothesis_settings import DEEP, SEARCH_TIMEOUT_S, search_settings
+from tests.support.hypothesis_settings import DEEP, SEARCH_TIMEOUT_S, search_settings
 
 APPS = st.sampled_from(["a", "b"])
 GITS = st.builds(

@@ -11,7 +11,7 @@ from iarnet.models.resources import MIB
 from iarnet.models.task_files import FileSet, TaskFile, TaskInput, build_outputs_id
 from iarnet.scheduling.queue.task_lifecycle import request_stop
 from iarnet.store.sql import SqlStore
-from tests.unit.placement.test_task_queue import NOW, build_spec, build_tasks
+from tests.unit.scheduling.queue.test_task_queue import NOW, build_spec, build_tasks
 
 _UPLOAD = "a" * 64
 _LATER = NOW + timedelta(hours=1)

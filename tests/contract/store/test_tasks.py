@@ -9,7 +9,7 @@ from iarnet.errors import AlreadyExists, Conflict, InsufficientCapacity, NotFoun
 from iarnet.models.task import Task, TaskLogLine, TaskOutcome
 from iarnet.scheduling.queue.task_lifecycle import decide_attempt, end_attempt, request_stop
 from iarnet.store.sql import SqlStore
-from tests.unit.placement.test_task_queue import NOW, build_provider, build_spec, build_tasks
+from tests.unit.scheduling.queue.test_task_queue import NOW, build_provider, build_spec, build_tasks
 
 PROVIDER = build_provider("p", 30)
 

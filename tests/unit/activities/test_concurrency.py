@@ -28,8 +28,8 @@ from iarnet.providers.registry import ProviderRegistry
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from iarnet.sources.git import GitSourceStore
 from iarnet.store.sql import SqlStore
-from tests.e2e.busybox import application, render_manifest, worker
-from tests.stores import new_store
+from tests.support.node.busybox import application, render_manifest, worker
+from tests.support.stores import new_store
 
 NOW = datetime(2030, 1, 1, tzinfo=UTC)
 

@@ -10,8 +10,8 @@ from iarnet.models.activity_io import FinishChangeInput
 from iarnet.models.deployment import DeploymentProgress
 from iarnet.models.volume import VolumeRecord
 from iarnet.models.workflow_io import ChangeRequest
-from tests.e2e.busybox import application, worker
-from tests.e2e.repository import Repository, repository
+from tests.support.node.busybox import application, worker
+from tests.support.node.repository import Repository, repository
 from tests.unit.activities.test_planning import PlanningHarness, harness
 
 __all__ = ["harness"]

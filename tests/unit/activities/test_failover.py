@@ -24,8 +24,8 @@ from iarnet.providers.builds.unavailable_builder import UnavailableImageBuilder
 from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.store.sql import SqlStore
 from iarnet.traffic.gateway.noop import NoopGateway
-from tests.e2e.busybox import application, worker
-from tests.stores import new_store
+from tests.support.node.busybox import application, worker
+from tests.support.stores import new_store
 from tests.unit.activities.test_planning import OWNER, PlanningHarness, clock
 from tests.workflows.release_harness import NoopGateways
 

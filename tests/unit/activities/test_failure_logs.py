@@ -4,7 +4,7 @@ import pytest
 
 from activities.startup.failure_logs import attach_failure_logs, deduplicate_log_tail
 from iarnet.errors import InstanceExited, NotReady
-from tests.contract.provider_harness import MemoryHarness, instance_spec
+from tests.support.providers.provider_harness import MemoryHarness, instance_spec
 
 
 def test_repeated_lines_are_collapsed() -> None:

@@ -4,7 +4,7 @@ import pytest
 
 from iarnet.errors import InsufficientCapacity, InvalidComponent, ProviderRefused
 from tests.contract.store.test_firewall import build_rule
-from tests.e2e.busybox import server
+from tests.support.node.busybox import server
 from tests.unit.activities.test_failover import WEB, Cluster, cluster  # noqa: F401 - a fixture
 
 RESTRICT = build_rule(kind="restrict-sources", sources=["203.0.113.0/24"])

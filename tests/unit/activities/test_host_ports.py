@@ -14,7 +14,7 @@ from iarnet.models.traffic import AppNetwork
 from iarnet.planning.publish_policy import PublishPolicy
 from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.store.sql import SqlStore
-from tests.stores import new_store
+from tests.support.stores import new_store
 
 
 @pytest.fixture

@@ -16,8 +16,8 @@ from iarnet.errors import InsufficientCapacity, PrerequisiteMissing
 from iarnet.models.plan import Plan
 from iarnet.models.workflow_io import ChangeRequest
 from iarnet.providers.builds.pool import BuildEngine, BuilderPool
-from tests.e2e.repository import repository
-from tests.stores import new_store
+from tests.support.node.repository import repository
+from tests.support.stores import new_store
 from tests.unit.activities.test_failover import Cluster
 from tests.unit.activities.test_planning import OWNER, clock
 

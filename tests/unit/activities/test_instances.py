@@ -14,10 +14,10 @@ from iarnet.models.plan import Operation
 from iarnet.models.traffic import AppNetwork, ServedPort
 from iarnet.providers.capabilities import require_exec
 from iarnet.providers.memory.provider import MemoryProvider
-from tests.contract.core_provider import CoreProvider
-from tests.contract.gateway_doubles import RecordingGateway, SingleItemRegistry, ignore_expected_events
 from tests.contract.store.builders import GIT, NAME, ManualClock, begin_input, lease, spec
-from tests.stores import new_store
+from tests.support.providers.core_provider import CoreProvider
+from tests.support.stores import new_store
+from tests.support.traffic.gateway_doubles import RecordingGateway, SingleItemRegistry, ignore_expected_events
 
 NETWORK = AppNetwork(addresses=("10.210.8.1",), subnet="10.210.8.0/26")
 

@@ -13,7 +13,7 @@ from iarnet.models.edge import Edge
 from iarnet.models.traffic import PENDING_PUBLIC_HOST, Route, RouteBackend
 from iarnet.planning.resource_demands import placement_demand
 from iarnet.providers.memory.provider import MemoryProvider
-from tests.stores import new_store
+from tests.support.stores import new_store
 from tests.unit.activities.test_network_plan import API, DB, WEB, WORKER, World, list_deployed, list_predecessors
 
 SITE = WEB.model_copy(update={"env": (EnvVar(name="APP_URL", value="http://localhost:8080/shop"),)})

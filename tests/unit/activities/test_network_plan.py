@@ -27,7 +27,7 @@ from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.providers.registry import ProviderRegistry
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from iarnet.store.sql import SqlStore
-from tests.stores import new_store
+from tests.support.stores import new_store
 
 WEB = Component(name="web", kind="web", image="a", ports=(Port(port=8080, publish="auto"),))
 API = Component(name="api", kind="api", image="a", ports=(Port(port=3000),))

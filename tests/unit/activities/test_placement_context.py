@@ -11,8 +11,8 @@ from iarnet.models.plan import Plan
 from iarnet.models.resources import Resources
 from iarnet.models.volume import VolumeRecord
 from iarnet.models.workflow_io import ChangeRequest
-from tests.e2e.busybox import application, worker
-from tests.stores import new_store
+from tests.support.node.busybox import application, worker
+from tests.support.stores import new_store
 from tests.unit.activities.test_planning import OWNER, PlanningHarness, clock
 
 

@@ -43,9 +43,9 @@ from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertex
 from iarnet.sources.git import GitSourceStore
 from iarnet.store.sql import SqlStore
 from iarnet.traffic.gateway.noop import NoopGateway
-from tests.e2e.busybox import application, render_manifest, server, worker
-from tests.e2e.repository import Repository
-from tests.stores import new_store
+from tests.support.node.busybox import application, render_manifest, server, worker
+from tests.support.node.repository import Repository
+from tests.support.stores import new_store
 
 OWNER = "here"
 

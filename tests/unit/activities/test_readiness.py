@@ -10,7 +10,7 @@ from iarnet.errors import InstanceExited, NotReady, WrongPort
 from iarnet.models.component import EnvVar, HealthCheck
 from iarnet.models.instance import Instance, InstanceSpec, ListeningSocket, PortBinding
 from iarnet.providers import port_mismatch, readiness
-from tests.contract.provider_harness import MemoryHarness, instance_spec
+from tests.support.providers.provider_harness import MemoryHarness, instance_spec
 
 
 @pytest.fixture

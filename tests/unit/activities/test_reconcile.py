@@ -29,9 +29,9 @@ from iarnet.providers.registry import ProviderRegistry
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from iarnet.store.sql import SqlStore
 from iarnet.traffic.gateway.noop import NoopGateway
-from tests.control_records import build_claim
-from tests.network_credentials import InMemoryNetwork
-from tests.stores import new_store
+from tests.support.network.control_records import build_claim
+from tests.support.network.network_credentials import InMemoryNetwork
+from tests.support.stores import new_store
 
 OWNER, PROVIDER_ID = "me", "memory"
 GIT = GitSource(url="https://example.org/shop")

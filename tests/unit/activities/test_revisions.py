@@ -9,7 +9,7 @@ from iarnet.models.app import AppOverrides
 from iarnet.models.deployment import Deployment
 from iarnet.models.workflow_io import ChangeRequest
 from iarnet.planning.plan_notes import rollback_override_notes
-from tests.e2e.busybox import application, worker
+from tests.support.node.busybox import application, worker
 from tests.unit.activities.test_planning import PlanningHarness, clock, harness
 
 __all__ = ["harness"]

@@ -16,8 +16,8 @@ from iarnet.providers.builds.unavailable_builder import UnavailableImageBuilder
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from iarnet.sources.git import GitSourceStore
 from iarnet.store.sql import SqlStore
-from tests.e2e.repository import Repository, repository
-from tests.stores import new_store
+from tests.support.node.repository import Repository, repository
+from tests.support.stores import new_store
 
 
 def clock() -> datetime:

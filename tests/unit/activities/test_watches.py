@@ -16,7 +16,7 @@ from iarnet.monitoring.registry import ProviderMonitorRegistry
 from iarnet.providers.base import Provider
 from iarnet.providers.registry import ProviderRegistry
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
-from tests.stores import new_store
+from tests.support.stores import new_store
 
 
 def clock() -> datetime:

@@ -38,9 +38,9 @@ from iarnet.network.membership.service import Membership
 from iarnet.providers.base import Provider
 from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
-from tests.registries import OfflineRegistryClient
-from tests.stores import create_audit_log, new_store
-from tests.task_service import add_task_service
+from tests.support.providers.registries import OfflineRegistryClient
+from tests.support.stores import create_audit_log, new_store
+from tests.support.task_service import add_task_service
 from tests.unit.api.recording_gateway import RecordingGateway
 from workers.payload_converter import DATA_CONVERTER
 from workers.wiring.membership import open_membership

@@ -8,8 +8,8 @@ from fastapi import FastAPI
 from starlette.types import Message
 
 from api.graphql.fields import APPLICATION_STATE, MUTATIONS, QUERIES, STREAMS
+from tests.support.users import bearer
 from tests.unit.api.conftest import TOKEN
-from tests.users import bearer
 
 _APP, _TASK, _RESOURCE = 'app: "{app}"', 'taskId: "{task_id}"', 'resource: "{resource}"'
 _RUN = 'workflowId: "{workflow_id}", runId: "unknown"'

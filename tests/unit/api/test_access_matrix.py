@@ -39,13 +39,13 @@ from iarnet.errors import error_from_details
 from iarnet.models.access import PROJECT_ACTIONS, ROLES
 from iarnet.rpc.analysis_pb2_grpc import CodeAnalysisServiceServicer
 from iarnet.secrets.encrypted_store import EncryptedSecretStore
-from tests.registries import OfflineRegistryClient
-from tests.task_service import add_task_service
+from tests.support.providers.registries import OfflineRegistryClient
+from tests.support.task_service import add_task_service
+from tests.support.users import add_user, bearer
 from tests.unit.api.conftest import BASE, TOKEN
 from tests.unit.api.graphql_calls import GRAPHQL_CALLS, call_graphql, map_root_fields
 from tests.unit.api.loopback_server import serve_on_loopback
 from tests.unit.api.two_projects import FOREIGN, MISSING, OVERRIDE, OWN, Names, create_project
-from tests.users import add_user, bearer
 
 MATRIX = Path(__file__).with_name("access_matrix.txt")
 HEADER = """\

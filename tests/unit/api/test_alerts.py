@@ -10,7 +10,7 @@ from iarnet.models.alert import AlertTarget
 from iarnet.models.source import GitSource
 from iarnet.monitoring.alerts.evaluation import Observation, Sample, evaluate_rules
 from iarnet.monitoring.alerts.rules import RuleSet
-from tests.users import add_user, bearer
+from tests.support.users import add_user, bearer
 
 EVENT = {"type": "event", "events": ["change.failed"]}
 URL = "alertmanager://user:s3cret@alerts.example.com:9093"

@@ -11,8 +11,8 @@ from iarnet.data.backups.targets import BackupTargets
 from iarnet.errors import InvalidUrl
 from iarnet.models.backup_target import BackupTarget
 from iarnet.models.source import GitSource
-from tests.backups import build_backup
-from tests.users import add_user, bearer
+from tests.support.data.backups import build_backup
+from tests.support.users import add_user, bearer
 
 KEYS = {"access_key_secret": "a", "secret_key_secret": "b"}
 

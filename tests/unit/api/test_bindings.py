@@ -7,7 +7,7 @@ from iarnet.data.bindings.validation import build_binding
 from iarnet.models.managed_resource import ManagedResource
 from iarnet.models.resource_binding import BindRequest
 from tests.contract.store.test_firewall import build_rule
-from tests.users import add_user, bearer
+from tests.support.users import add_user, bearer
 
 URL = "/api/v1/apps/shop/bindings"
 

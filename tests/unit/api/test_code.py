@@ -21,7 +21,7 @@ from iarnet.models.source import GitSource, SourceSnapshot
 from iarnet.sources import code_reader
 from iarnet.sources.code_repository import GitCodeRepository
 from iarnet.sources.git import GitSourceStore
-from tests.e2e.repository import Repository, repository
+from tests.support.node.repository import Repository, repository
 
 APP = "/api/v1/apps/site"
 FILES = {

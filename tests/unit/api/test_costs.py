@@ -10,8 +10,15 @@ from iarnet.models.resources import GIB, MIB, Resources
 from iarnet.models.usage import TrafficReading, Usage, UsageReport
 from iarnet.store.factory import open_store
 from tests.contract.store.builders import GIT, ManualClock, spec
-from tests.usage_records import HOUR, build_peer_lease, lend, record_history, reserve, save_provider
-from tests.users import add_user, bearer
+from tests.support.monitoring.usage_records import (
+    HOUR,
+    build_peer_lease,
+    lend,
+    record_history,
+    reserve,
+    save_provider,
+)
+from tests.support.users import add_user, bearer
 
 QUIET = Usage(cpu_millis=2, memory_bytes=100 * MIB, received_bytes_per_s=10, sent_bytes_per_s=10)
 PEER_NAME = '=cmd|"/c calc"!A1;@SUM(1)\n+1'

@@ -10,8 +10,8 @@ from iarnet.models.resources import GIB, Resources
 from iarnet.models.workflow_io import ChangeRequest
 from tests.contract.store.builders import lease
 from tests.contract.store.test_firewall import build_rule
+from tests.support.users import add_user, bearer
 from tests.unit.api.conftest import GIT
-from tests.users import add_user, bearer
 
 PATH = "/api/v1/apps/draft/discard"
 

@@ -12,7 +12,7 @@ from fastapi import FastAPI
 from api.context import ApiContext
 from iarnet.errors import GatewayRefused, GatewayUnavailable
 from iarnet.models.domains import Certificate, Domain
-from tests.certificate_signer import Signer
+from tests.support.traffic.certificate_signer import Signer
 from tests.unit.api.recording_gateway import RecordingGateway
 
 V1 = "/api/v1/communication/domains"

@@ -16,8 +16,8 @@ from iarnet.models.domains import Domain
 from iarnet.models.environment import PreviewPolicy, PreviewSource
 from iarnet.models.volume import VolumeRecord
 from iarnet.models.workflow_io import ChangeRequest
+from tests.support.users import add_user, bearer
 from tests.unit.api.conftest import COMMIT, GIT, TREE, WEB
-from tests.users import add_user, bearer
 
 URL = "/api/v1/apps/shop"
 PREVIEW = "shop-pr-12"

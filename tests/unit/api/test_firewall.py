@@ -12,9 +12,9 @@ from api.routes import firewall
 from iarnet.errors import GatewayUnavailable
 from iarnet.models.traffic import Service
 from iarnet.traffic.firewall.controller import FirewallController
+from tests.support.users import add_user, bearer
 from tests.unit.api.conftest import GIT
 from tests.unit.api.recording_gateway import RecordingGateway
-from tests.users import add_user, bearer
 
 URL = "/api/v1/apps/shop/firewall"
 RESTRICT = {"kind": "restrict-sources", "component": "db", "sources": ["203.0.113.0/24"]}

@@ -37,7 +37,7 @@ from iarnet.models.task import TaskLogLine
 from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.secrets.encrypted_store import EncryptedSecretStore
 from tests.contract.store.builders import ManualClock, begin_input
-from tests.graphql_client import (
+from tests.support.graphql_client import (
     COMMITTED_SCHEMA,
     convert_rest,
     execute,
@@ -46,12 +46,12 @@ from tests.graphql_client import (
     open_socket,
     select_all,
 )
-from tests.registries import OfflineRegistryClient
-from tests.task_service import add_task_service
+from tests.support.providers.registries import OfflineRegistryClient
+from tests.support.task_service import add_task_service
+from tests.support.users import add_user, bearer
 from tests.unit.api.conftest import COMMIT, DB, GIT, TOKEN, TREE, WEB
 from tests.unit.api.loopback_server import serve_on_loopback
 from tests.unit.api.two_projects import FOREIGN, OVERRIDE, OWN, Names, create_project
-from tests.users import add_user, bearer
 
 INSTANCE = "iarnet-shop-web-r2-0"
 SUBMIT = "mutation($task: TaskSpecInput!) { submitTasks(input: { tasks: [$task] }) { id } }"

@@ -12,8 +12,8 @@ from iarnet.federation.groups.service import GroupService
 from iarnet.models.network import Peer
 from iarnet.network.base import NodeCredentials
 from iarnet.network.calls import NodePeerCalls
-from tests.network_credentials import InMemoryNetwork
-from tests.peers import StaticNetwork, build_peer
+from tests.support.network.network_credentials import InMemoryNetwork
+from tests.support.network.peers import StaticNetwork, build_peer
 
 PREFIX = "/api/v1/groups"
 

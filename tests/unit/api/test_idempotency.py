@@ -18,8 +18,8 @@ from api.context import ApiContext
 from api.idempotency import RESUMABLE_OPERATIONS
 from iarnet.models.audit import AuditFilter
 from iarnet.store.factory import open_store
+from tests.support.users import add_user, bearer
 from tests.unit.api.conftest import BASE, TOKEN
-from tests.users import add_user, bearer
 
 KEY = {"Idempotency-Key": "once"}
 SILENCES, SILENCE = "/api/v1/alert-silences", {"duration_s": 60, "comment": "maintenance"}

@@ -19,8 +19,8 @@ from iarnet.models.resource_binding import ResourceBinding
 from iarnet.models.volume import VolumeRecord
 from iarnet.rpc import resources_pb2 as pb
 from iarnet.scheduling.queue.allocation_lifecycle import get_terms, grant_allocation
+from tests.support.users import add_user, bearer
 from tests.unit.api.conftest import TOKEN
-from tests.users import add_user, bearer
 
 RESOURCES = "/api/v1/resources"
 

@@ -16,10 +16,10 @@ from api.context import ApiContext
 from iarnet.cli.client import ApiClient
 from iarnet.cli.mcp_server.results import MAX_RESULT_CHARACTERS, MAX_TEXT_CHARACTERS, UNTRUSTED_NOTICE, limit_size
 from iarnet.cli.mcp_server.server import create_server
-from tests.mcp_client import call_failing_tool, call_tool
+from tests.support.mcp_client import call_failing_tool, call_tool
+from tests.support.users import add_user, bearer
 from tests.unit.api.conftest import TOKEN
 from tests.unit.api.loopback_server import serve_on_loopback
-from tests.users import add_user, bearer
 
 WRITE_TOOLS = {"create_app", "import_app", "deploy_app", "roll_back_app"}
 

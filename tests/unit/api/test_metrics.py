@@ -9,8 +9,8 @@ from prometheus_client.parser import text_string_to_metric_families
 
 from api.context import ApiContext
 from iarnet.errors import StoreUnavailable
-from tests.monitoring_files import DASHBOARD, ROOT, RULES, list_dashboard_queries
-from tests.peers import build_peer
+from tests.support.monitoring.monitoring_files import DASHBOARD, ROOT, RULES, list_dashboard_queries
+from tests.support.network.peers import build_peer
 from tests.unit.api.recording_gateway import RecordingGateway
 from tests.unit.api.test_traffic_stats import WEB
 

@@ -1,4 +1,4 @@
-"""The routes for peers, on a real store. `tests/e2e/test_peer_commands.py` runs them on a real network."""
+"""The routes for peers, on a real store. `tests/e2e/network/test_peer_commands.py` runs them on a real network."""
 
 from dataclasses import replace
 from datetime import timedelta
@@ -11,7 +11,7 @@ from api.context import ApiContext
 from iarnet.errors import Unauthorized
 from iarnet.models.network import NodeLoad
 from iarnet.models.resources import GIB, Resources
-from tests.peers import LAST_SEEN, StaticNetwork, build_peer
+from tests.support.network.peers import LAST_SEEN, StaticNetwork, build_peer
 
 LOAD = NodeLoad(cpu=0.3, available_memory_bytes=2 * GIB, active_allocations=4)
 

@@ -18,10 +18,10 @@ from iarnet.models.devices import Device
 from iarnet.models.lease import Lease
 from iarnet.models.resources import Capacity, Resources
 from iarnet.models.source import GitSource
+from tests.support.users import add_user, bearer
 from tests.unit.api.conftest import TOKEN
 from tests.unit.api.test_change_notices import CHANGES, add_event, offer, receive, server
 from tests.unit.api.two_projects import FOREIGN, OWN, Names, create_project
-from tests.users import add_user, bearer
 
 __all__ = ["server"]
 

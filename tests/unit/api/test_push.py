@@ -13,8 +13,8 @@ from api.context import ApiContext
 from api.routes.push import BODY_LIMITS, WEBHOOK_PATH
 from iarnet.apps.push.signatures import is_authentic
 from iarnet.models.source import GitSource
+from tests.support.webhooks import DELETED, HOSTS, Webhook, build_pull_request, build_push, sign
 from tests.unit.api.conftest import GIT
-from tests.webhooks import DELETED, HOSTS, Webhook, build_pull_request, build_push, sign
 
 SETTINGS = "/api/v1/apps/shop/push"
 

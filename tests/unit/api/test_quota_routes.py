@@ -7,7 +7,7 @@ from iarnet.models.access import SYSTEM_ACTOR
 from iarnet.models.quota import Quota
 from iarnet.models.resources import GIB, Resources
 from tests.contract.store.builders import begin_input, lease
-from tests.users import add_user, bearer
+from tests.support.users import add_user, bearer
 
 PATH = "/api/v1/projects/lab/quota"
 

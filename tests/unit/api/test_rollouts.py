@@ -6,7 +6,7 @@ import httpx
 import pytest
 
 from api.context import ApiContext
-from tests.rollouts import build_rollout
+from tests.support.rollouts import build_rollout
 
 ROLLOUT = "/api/v1/rollouts/shop/shop.2"
 

@@ -25,7 +25,7 @@ from iarnet.models.provider import ProviderHealth, ProviderRegistration, Provide
 from iarnet.network.membership.service import Membership
 from iarnet.providers.base import Provider
 from iarnet.providers.memory.provider import MemoryProvider
-from tests.hypothesis_settings import DEEP, SEARCH_TIMEOUT_S
+from tests.support.hypothesis_settings import DEEP, SEARCH_TIMEOUT_S
 from tests.unit.api.conftest import DB, EDGES, TOKEN, TREE, WEB
 from tests.unit.api.stub_workflows import StubActivities, create_stub_worker
 from workers.payload_converter import DATA_CONVERTER

@@ -22,9 +22,9 @@ from iarnet.rpc import services_pb2 as pb
 from iarnet.traffic.service_registry.address_policy import AddressPolicy, AddressRules
 from iarnet.traffic.service_registry.catalog import CatalogSite, ServiceCatalog
 from iarnet.traffic.service_registry.registry import ServiceRegistry
-from tests.service_client import RegistryClient
+from tests.support.traffic.service_client import RegistryClient
+from tests.support.users import add_user, bearer
 from tests.unit.api.conftest import TOKEN
-from tests.users import add_user, bearer
 
 SERVICES = "/api/v1/services"
 PUBLIC_URL = "http://1.2.3.4"  # nothing connects to it: these tests have no gateway

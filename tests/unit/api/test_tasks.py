@@ -12,7 +12,7 @@ from api.app import create_app
 from api.context import ApiContext
 from iarnet.models.task import TaskLogLine
 from iarnet.scheduling.queue.task_lifecycle import decide_attempt, end_attempt, mark_running
-from tests.task_service import add_task_service
+from tests.support.task_service import add_task_service
 from tests.unit.api.test_permissions import authenticate, without
 
 pytestmark = pytest.mark.usefixtures("shop")

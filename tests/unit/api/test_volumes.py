@@ -11,8 +11,8 @@ from iarnet.models.control import ControlEntry
 from iarnet.models.instance import InstanceSpec
 from iarnet.models.provider import ProviderHealth, ProviderState
 from iarnet.models.volume import VolumeRecord
-from tests.control_records import build_claim
-from tests.network_credentials import InMemoryNetwork
+from tests.support.network.control_records import build_claim
+from tests.support.network.network_credentials import InMemoryNetwork
 from tests.unit.api.test_moves import add_provider
 
 DATABASE = InstanceSpec(

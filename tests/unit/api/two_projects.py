@@ -21,7 +21,7 @@ from iarnet.models.provider import ProviderHealth, ProviderState
 from iarnet.models.source import GitSource, SourceSnapshot
 from iarnet.models.traffic import Endpoint, Route, RouteBackend, Service, ServiceTraffic
 from iarnet.models.volume import VolumeRecord
-from tests.backups import build_backup
+from tests.support.data.backups import build_backup
 from tests.unit.api.conftest import COMMIT, TREE, WEB
 from tests.unit.api.recording_gateway import RecordingGateway
 

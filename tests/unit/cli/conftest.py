@@ -40,10 +40,10 @@ from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.runtime.address_file import publish_address
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from iarnet.store.base import Store
-from tests.peers import StaticNetwork
-from tests.registries import OfflineRegistryClient
-from tests.stores import create_audit_log, new_store
-from tests.task_service import add_task_service
+from tests.support.network.peers import StaticNetwork
+from tests.support.providers.registries import OfflineRegistryClient
+from tests.support.stores import create_audit_log, new_store
+from tests.support.task_service import add_task_service
 from tests.unit.api.conftest import inspect_memory_provider, skip_refresh
 from tests.unit.api.recording_gateway import RecordingGateway
 from tests.unit.cli.scripted_workflows import WORKFLOWS

@@ -17,7 +17,7 @@ from iarnet.cli.main import _program, app
 from iarnet.cli.output import prefix_with_component_name
 from iarnet.errors import InvalidInput
 from iarnet.runtime.address_file import publish_address
-from tests.registries import REJECTED_PASSWORD
+from tests.support.providers.registries import REJECTED_PASSWORD
 from workers.process.data_directory import lock_data_directory
 
 

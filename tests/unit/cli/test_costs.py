@@ -6,7 +6,7 @@ import pytest
 
 from iarnet.store.factory import open_store
 from tests.contract.store.builders import ManualClock
-from tests.usage_records import HOUR, build_peer_lease, lend, reserve
+from tests.support.monitoring.usage_records import HOUR, build_peer_lease, lend, reserve
 
 
 async def meter_two_hours(node):

@@ -14,7 +14,7 @@ from iarnet.cli.doctor.checks import run_doctor_checks
 from iarnet.cli.doctor.result import DoctorCheckContext
 from iarnet.cli.main import app as program
 from iarnet.config.settings import load_settings
-from tests.contract.process_harness import require_sandbox
+from tests.support.providers.process_harness import require_sandbox
 
 
 @pytest.fixture

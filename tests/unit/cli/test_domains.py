@@ -3,7 +3,7 @@ import json
 import pytest
 
 from iarnet.cli.client import ApiClient
-from tests.certificate_signer import Signer
+from tests.support.traffic.certificate_signer import Signer
 
 
 def document(result):

@@ -9,7 +9,7 @@ import pytest
 
 from iarnet.cli.commands import peers
 from iarnet.store.factory import open_store
-from tests.peers import build_peer, build_provider
+from tests.support.network.peers import build_peer, build_provider
 
 HOSTILE = "[bold]x\x1b[2J\x9b\u202e\nforged"
 

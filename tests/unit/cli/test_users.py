@@ -7,8 +7,8 @@ import httpx
 import pytest
 from typer.testing import Result
 
+from tests.support.users import PASSWORD
 from tests.unit.cli.conftest import RunningNode
-from tests.users import PASSWORD
 
 
 def succeed(result: Result) -> str:

@@ -11,8 +11,8 @@ import yaml
 from compose_spec import PyCompose
 
 from iarnet.config.settings import Settings, load_settings
-from tests.contract import postgres
-from tests.e2e.topology import FILE, ROOT, load_compose_file
+from tests.support import postgres
+from tests.support.node.topology import FILE, ROOT, load_compose_file
 from workers.process import node_mode, roles
 from workers.temporal import embedded_server
 

@@ -10,7 +10,7 @@ import yaml
 
 from iarnet.config.settings import load_settings
 from iarnet.providers.kubernetes.permissions import NAMESPACE_RULE, RULES, Rule
-from tests.e2e.topology import ROOT
+from tests.support.node.topology import ROOT
 
 CHART = ROOT / "deploy" / "helm" / "iarnet"
 MANIFESTS = {

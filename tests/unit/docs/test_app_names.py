@@ -9,7 +9,7 @@ NAMED = re.compile(r'"--name", "([a-z0-9-]+)"|\biarnet-([a-z0-9]+)-|"app": "([a-
 
 def test_no_two_files_deploy_an_app_of_the_same_name() -> None:
     users: dict[str, set[str]] = {}
-    for file in END_TO_END.glob("test_*.py"):
+    for file in END_TO_END.rglob("test_*.py"):
         for found in NAMED.finditer(file.read_text()):
             users.setdefault(next(filter(None, found.groups())), set()).add(file.name)
     assert len(users) > 50, "the pattern no longer finds the names"

@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from iarnet.store.sql import SqlStore
-from tests.stores import new_store
+from tests.support.stores import new_store
 
 
 def clock() -> datetime:

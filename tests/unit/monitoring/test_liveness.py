@@ -17,8 +17,8 @@ from iarnet.monitoring.liveness import LivenessProber
 from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.store.sql import SqlStore
 from iarnet.traffic.gateway.noop import NoopGateway
-from tests.contract.provider_harness import MemoryHarness, instance_spec
-from tests.stores import new_store
+from tests.support.providers.provider_harness import MemoryHarness, instance_spec
+from tests.support.stores import new_store
 
 CHECK = HealthCheck(type="tcp", interval_s=0.01, retries=2)
 WITHIN_S = 10.0

@@ -18,8 +18,8 @@ from iarnet.monitoring.provider_monitor import ProviderMonitor, filter_unexpecte
 from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.store.sql import SqlStore
 from iarnet.traffic.gateway.noop import NoopGateway
-from tests.contract.provider_harness import eventually
 from tests.contract.store.builders import spec
+from tests.support.providers.provider_harness import eventually
 from tests.unit.monitoring.conftest import clock
 
 BEFORE, NOW = Resources(cpu_millis=1000, memory_bytes=2**30), Resources(cpu_millis=2000, memory_bytes=2**31)

@@ -11,7 +11,7 @@ from iarnet.network.base import MAX_MESSAGE_BYTES
 from iarnet.network.membership import certificates
 from iarnet.network.membership.credentials import AccessLists, Credentials
 from iarnet.network.membership.revocations import MAX_REVOCATIONS, RevocationList
-from tests.network_credentials import InMemoryNetwork
+from tests.support.network.network_credentials import InMemoryNetwork
 
 NOW = datetime(2026, 12, 1, tzinfo=UTC)
 FIRST, SECOND = str(uuid.UUID(int=1)), str(uuid.UUID(int=2))

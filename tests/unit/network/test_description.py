@@ -14,8 +14,8 @@ from iarnet.models.provider import ProviderHealth, ProviderInfo, ProviderState
 from iarnet.models.resources import GIB, Capacity, Resources
 from iarnet.network.description import check_node_id, describe_node, get_update_gap_s, quantize
 from tests.contract.store.builders import lease
-from tests.stores import new_store
-from tests.unit.placement.test_devices import build_gpu, build_host
+from tests.support.stores import new_store
+from tests.unit.scheduling.placement.test_devices import build_gpu, build_host
 
 NODE_ID = "0b5e3f0e-6a55-8c0f-9d3c-1f2a3b4c5d6e"
 

@@ -7,7 +7,7 @@ from hypothesis import strategies as st
 
 from iarnet.models.plan import Operation, OperationKind
 from iarnet.planning.operation_batches import MIN_BATCH_SIZE, group_into_batches
-from tests.hypothesis_settings import search_settings
+from tests.support.hypothesis_settings import search_settings
 
 
 def replicas(

@@ -12,8 +12,8 @@ from iarnet.providers.docker_engine.client import DockerEngineClient
 from iarnet.providers.docker_engine.connection import DockerEngineConnection
 from iarnet.providers.grpc_health import probe_grpc
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
-from tests.integration.health_server import NOT_SERVING, SERVING, HealthServer
-from tests.unit.gateway.backends import free_port
+from tests.support.health_server import NOT_SERVING, SERVING, HealthServer
+from tests.unit.traffic.gateway.backends import free_port
 
 LONG_SERVICE_NAME = "shop.v1." + "x" * 192
 

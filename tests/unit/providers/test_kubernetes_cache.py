@@ -15,8 +15,14 @@ from iarnet.providers.kubernetes.cache import Change, Watch
 from iarnet.providers.kubernetes.cluster import Cluster
 from iarnet.providers.kubernetes.health import HealthReader
 from iarnet.providers.kubernetes.kinds import CONFIG_MAP, POD, Object
-from tests.contract.provider_harness import TIMEOUT_S, eventually
-from tests.kubernetes_api_server import FAST_RETRIES, NAMESPACE, FakeApiServer, build_object, build_status
+from tests.support.providers.kubernetes_api_server import (
+    FAST_RETRIES,
+    NAMESPACE,
+    FakeApiServer,
+    build_object,
+    build_status,
+)
+from tests.support.providers.provider_harness import TIMEOUT_S, eventually
 
 TOO_LARGE = build_status(504, "Timeout", "Too large resource version", causes=[{"reason": "ResourceVersionTooLarge"}])
 

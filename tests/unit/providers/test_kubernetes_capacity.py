@@ -10,7 +10,7 @@ from iarnet.providers.kubernetes.capacity import CapacityReader, describe_cluste
 from iarnet.providers.kubernetes.kinds import NODE, POD, POD_METRICS, RESOURCE_QUOTA, Object
 from iarnet.providers.kubernetes.names import CONTAINER_NAME, NAME_ANNOTATION, KubernetesNames
 from iarnet.providers.kubernetes.usage import UsageReader
-from tests.kubernetes_api_server import OWNER, FakeApiServer, build_object, build_status
+from tests.support.providers.kubernetes_api_server import OWNER, FakeApiServer, build_object, build_status
 
 METRICS = "pods.metrics.k8s.io"
 

@@ -9,7 +9,7 @@ from iarnet.models.provider import ProviderInfo, ProviderRegistration
 from iarnet.providers.base import Provider
 from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.providers.registry import ProviderRegistry
-from tests.contract.provider_harness import PlainSecrets
+from tests.support.providers.provider_harness import PlainSecrets
 
 
 class MemoryFactory:

@@ -26,8 +26,8 @@ from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.providers.registry import ProviderRegistry
 from iarnet.scheduling.queue.claim_lifecycle import build_claim_row, evict_attempt
 from iarnet.tasks.runner import TaskRunner
-from tests.stores import new_store
-from tests.task_service import add_task_service
+from tests.support.stores import new_store
+from tests.support.task_service import add_task_service
 
 _TIMEOUT_S = 3600
 _DEADLINE_S = 120

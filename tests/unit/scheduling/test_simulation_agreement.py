@@ -20,9 +20,9 @@ from iarnet.models.simulation import Scenario, SimulatedProvider, SimulationResu
 from iarnet.models.task import Task, TaskSpec
 from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.scheduling.simulation import SimulatedProviders
-from tests.e2e.busybox import worker
-from tests.stores import new_store
-from tests.task_service import add_task_service
+from tests.support.node.busybox import worker
+from tests.support.stores import new_store
+from tests.support.task_service import add_task_service
 from tests.unit.activities.test_failover import Cluster
 from tests.unit.activities.test_planning import OWNER, clock
 from tests.unit.scheduling.queue_harness import QueueHarness, describe_task, open_queue

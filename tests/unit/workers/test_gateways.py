@@ -13,7 +13,7 @@ from iarnet.models.traffic import Service
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from iarnet.traffic.gateway.base import Gateway
 from iarnet.traffic.gateway.lazy import LazyGateway
-from tests.stores import new_store
+from tests.support.stores import new_store
 from workers.wiring.gateways import open_node_gateways
 
 

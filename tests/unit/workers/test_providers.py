@@ -23,7 +23,7 @@ from iarnet.providers.registry import ProviderRegistry
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from iarnet.store.sql import SqlStore
 from iarnet.traffic.gateway.noop import NoopGateway
-from tests.stores import new_store
+from tests.support.stores import new_store
 from tests.unit.monitoring.conftest import clock
 from workers.wiring.kubernetes import NodeClusters
 from workers.wiring.local_cluster import ApiProviders, LocalCluster

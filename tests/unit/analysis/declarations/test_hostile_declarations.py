@@ -8,7 +8,7 @@ from iarnet.analysis.engine import analyze
 from iarnet.analysis.in_memory_source_tree import InMemorySourceTree
 from iarnet.analysis.json_output import analysis_to_json
 from iarnet.errors import IarnetError
-from tests.hypothesis_settings import SEARCH_TIMEOUT_S, search_settings
+from tests.support.hypothesis_settings import SEARCH_TIMEOUT_S, search_settings
 from tests.unit.analysis.declarations import test_kubernetes, test_render_blueprint
 
 CODE = {**test_kubernetes.API, "web.js": "require('http')"}

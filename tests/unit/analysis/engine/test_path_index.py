@@ -5,7 +5,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from iarnet.analysis.path_index import PathIndex
-from tests.hypothesis_settings import SEARCH_TIMEOUT_S, search_settings
+from tests.support.hypothesis_settings import SEARCH_TIMEOUT_S, search_settings
 
 PARTS = st.sampled_from(["a", "a-b", "a.b", "b", "node_modules", ".env", "x.py", "py", "x.env.example", "Dockerfile"])
 PATHS = st.sets(st.lists(PARTS, min_size=1, max_size=5).map("/".join), max_size=40)

@@ -13,8 +13,8 @@ from fastapi import FastAPI
 
 from api.context import ApiContext
 from iarnet.store.factory import open_store
+from tests.support.users import bearer
 from tests.unit.api.conftest import BASE, TOKEN
-from tests.users import bearer
 
 ADMIN = bearer(TOKEN)
 

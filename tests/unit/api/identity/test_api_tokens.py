@@ -6,8 +6,8 @@ import httpx
 import pytest
 
 from api.context import ApiContext
+from tests.support.users import PASSWORD, add_user, bearer
 from tests.unit.api.identity.conftest import ADMIN, Clock, is_accepted
-from tests.users import PASSWORD, add_user, bearer
 
 EVERYTHING = {"projects": None}
 

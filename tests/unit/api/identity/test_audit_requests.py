@@ -19,11 +19,11 @@ from api.permissions import list_requirements
 from iarnet.errors import StoreUnavailable
 from iarnet.models.audit import AuditFilter
 from iarnet.store.factory import open_database
-from tests.stores import create_audit_log
+from tests.support.stores import create_audit_log
+from tests.support.users import PASSWORD, add_user, bearer
 from tests.unit.api.conftest import TOKEN
 from tests.unit.api.identity.conftest import ADMIN, Clock
 from tests.unit.api.test_permissions import fill_path
-from tests.users import PASSWORD, add_user, bearer
 
 SUMMARY = ("actor", "project", "action", "target", "outcome")
 

@@ -30,10 +30,10 @@ from iarnet.errors import Unauthorized
 from iarnet.models.audit import AuditFilter
 from iarnet.runtime.address_file import publish_address
 from tests.contract.store.builders import ManualClock
-from tests.oidc_provider import CLIENT_ID, CLIENT_SECRET, run_oidc_provider
+from tests.support.oidc_provider import CLIENT_ID, CLIENT_SECRET, run_oidc_provider
+from tests.support.users import PASSWORD
 from tests.unit.api.conftest import TOKEN
 from tests.unit.api.identity.conftest import ADMIN, Clock, is_accepted
-from tests.users import PASSWORD
 
 
 @dataclass(frozen=True)

@@ -23,9 +23,9 @@ from iarnet.rpc.analysis_pb2 import CodeAnalysisResponse
 from iarnet.rpc.analysis_pb2_grpc import CodeAnalysisServiceServicer
 from iarnet.runtime import rate_limit
 from tests.contract.store.builders import ManualClock
+from tests.support.users import PASSWORD, add_user, bearer
 from tests.unit.api.conftest import BASE, TOKEN
 from tests.unit.api.identity.conftest import ADMIN
-from tests.users import PASSWORD, add_user, bearer
 
 
 class Limited:

@@ -16,8 +16,8 @@ from api.context import ApiContext
 from iarnet.access.identity.passwords import PasswordHasher
 from iarnet.models.audit import AuditFilter
 from iarnet.models.user import RESERVED_USER_NAMES
+from tests.support.users import PASSWORD, add_user, bearer
 from tests.unit.api.identity.conftest import ADMIN, Clock, is_accepted
-from tests.users import PASSWORD, add_user, bearer
 
 NEW_PASSWORD = "staple-battery-horse"
 

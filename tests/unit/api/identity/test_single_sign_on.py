@@ -11,9 +11,9 @@ from fastapi import FastAPI
 
 from api.context import ApiContext
 from iarnet.config.auth import AuthSettings
-from tests.oidc_provider import CLIENT_ID, CLIENT_SECRET, OidcProvider, run_oidc_provider
+from tests.support.oidc_provider import CLIENT_ID, CLIENT_SECRET, OidcProvider, run_oidc_provider
+from tests.support.users import add_user, bearer
 from tests.unit.api.identity.conftest import ADMIN, Clock, is_accepted
-from tests.users import add_user, bearer
 
 pytestmark = pytest.mark.slow
 Authorize = Callable[..., Awaitable[dict[str, str]]]

@@ -20,8 +20,8 @@ from api.runs.status import WorkflowRunMonitor
 from api.streaming.change_feed import ChangeFeed
 from iarnet.errors import StoreUnavailable
 from iarnet.models.app import AppEvent
+from tests.support.users import add_user, bearer
 from tests.unit.api.identity.conftest import Clock, is_accepted
-from tests.users import add_user, bearer
 
 DEADLINE_S = 60
 Revocation = Callable[[ApiContext], Awaitable[object]]

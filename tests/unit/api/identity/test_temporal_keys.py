@@ -14,8 +14,8 @@ from api.app import create_app
 from api.context import ApiContext
 from api.temporal.ui_proxy import TemporalUiProxy
 from iarnet.config.sections import TemporalSettings
+from tests.support.users import add_user, bearer
 from tests.unit.api.conftest import TOKEN
-from tests.users import add_user, bearer
 
 LINK, NAMESPACE = "/api/v1/temporal/link", "/api/v1/namespaces/iarnet"
 

@@ -1,0 +1,299 @@
+"""Backups and restores on a node, with restic, Docker, PostgreSQL and an S3 server."""
+
+import asyncio
+import json
+import signal
+import subprocess
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import docker
+import pytest
+from temporalio.api.workflowservice.v1 import RespondActivityTaskCompletedByIdRequest
+
+from iarnet.models.volume_helper import HELPER_IMAGE
+from tests.support.data.backups import damage_largest_pack, mount_small_disk, require_restic
+from tests.support.data.s3_server import ACCESS_KEY, SECRET_KEY, run_s3_server
+from tests.support.node.harness import NodeProcess, run_node, until
+from tests.support.node.kubernetes_node import list_objects, run_cluster_node
+from tests.support.node.repository import repository
+from tests.support.node.temporal_client import connect_client
+from tests.support.providers.kubernetes_cluster import KubernetesCluster
+
+pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
+
+# The program refuses to start on a volume with the file `poison`.
+NOTES = """
+components:
+  files:
+    kind: {kind}
+    image: busybox:stable
+    command: sh -c 'test ! -e /data/poison && exec httpd -f -p 6000 -h /data'
+    ports: [6000/tcp]
+    volumes: {{data: /data{more}}}
+"""
+
+
+@pytest.fixture(scope="module")
+def running(tmp_path_factory: pytest.TempPathFactory, docker_url: str) -> Iterator[NodeProcess]:
+    require_restic()
+    faults = tmp_path_factory.mktemp("faults")
+    with run_node(tmp_path_factory.mktemp("node"), docker_url, IARNET_FAULTS=str(faults)) as node:
+        yield node
+
+
+def deploy_notes(node: NodeProcess, directory: Path, name: str, kind: str = "worker", more: str = "") -> None:
+    declaration = NOTES.format(kind=kind, more=more)
+    node.ok("deploy", repository(directory / name, iarnet_DOT_yaml=declaration).url, "--name", name)
+
+
+def run_script(node: NodeProcess, app: str, script: str, component: str = "files") -> str:
+    return node.ok("exec", app, component, "--", "sh", "-ec", script).out.strip()
+
+
+def query(node: NodeProcess, resource: str, sql: str) -> str:
+    """Run SQL over the network, which needs the resource's current password."""
+    script = 'PGPASSWORD="$POSTGRES_PASSWORD" psql -h "$HOSTNAME" -U app --no-align --tuples-only --command "$0"'
+    return node.ok("exec", resource, "server", "--", "sh", "-c", script, sql).out.strip()
+
+
+def back_up(node: NodeProcess, name: str, *options: str) -> str:
+    return str(node.ok("--json", "backups", "create", name, *options).json["id"])
+
+
+def list_backups(node: NodeProcess, name: str) -> list[dict[str, Any]]:
+    return list(node.api("GET", f"/api/v1/backups?app={name}").json()["backups"])
+
+
+def start_and_crash(node: NodeProcess, path: str, body: dict[str, Any], point: str) -> dict[str, Any]:
+    """Start a backup or a restore, and return the response once the node has died at a fault point."""
+    Path(node.extra["IARNET_FAULTS"], point).touch()
+    started = node.api("POST", f"/api/v1/{path}", body).raise_for_status().json()
+    until(lambda: node.is_dead, f"the node has reached {point}", 200)
+    return dict(started)
+
+
+def run_schedule(node: NodeProcess, app: str) -> int:
+    """Start a scheduled run, as Temporal does when one is due. Return the exit code."""
+    command = ("--type", "ScheduledBackup", "--task-queue", "iarnet", "-w", f"backup-schedule.{app}.run")
+    return node.temporal("workflow", "execute", *command, "--input", json.dumps({"app": app}), timeout_s=200).code
+
+
+def list_leftovers(node: NodeProcess, app: str) -> list[str]:
+    """Return the helpers, scratch instances and scratch volumes on the engine."""
+    with docker.APIClient(base_url=node.docker_url, version="auto", timeout=60) as engine:
+        filters = {"label": [f"iarnet.owner={node.owner}", f"iarnet.app={app}"]}
+        names = [each["Names"][0] for each in engine.containers(all=True, filters=filters)]
+        names += [each["Name"] for each in engine.volumes(filters)["Volumes"] or ()]
+    return [name for name in names if "helper" in name or "restore-" in name]
+
+
+def test_postgres_is_restored_in_place_under_a_new_name_and_after_its_deletion(running: NodeProcess) -> None:
+    running.ok("resources", "create", "postgres", "ledger", "--set", "version=15")
+    query(running, "ledger", "CREATE TABLE rows AS SELECT generate_series(1, 50000) AS n")
+    backup = back_up(running, "ledger")
+    query(running, "ledger", "DELETE FROM rows WHERE n > 7; CREATE TABLE later ()")
+    assert running.cli("backups", "restore", backup).code != 0, "replacing data needs a confirmation"
+
+    restore = running.ok("--json", "backups", "restore", backup, "--yes").json
+    assert restore["checks"] == [{"component": "server", "level": "health"}]
+    assert query(running, "ledger", "SELECT count(*), to_regclass('later') FROM rows") == "50000|"
+    assert not list_leftovers(running, "ledger")
+    until(lambda: running.api("GET", "/api/v1/backup-schedules?app=ledger").json()["schedules"], "it has a schedule")
+
+    running.ok("backups", "restore", restore["previous_backup_id"], "--as", "ledger-before")
+    assert query(running, "ledger-before", "SELECT count(*) FROM rows") == "7"
+
+    running.ok("resources", "rm", "ledger", "--delete-data", "--yes")
+    assert running.ok("--json", "backups", "verify", backup).json["checks"][0]["level"] == "checksum"
+    running.ok("backups", "restore", backup)
+    assert query(running, "ledger", "SELECT count(*) FROM rows") == "50000"
+    assert len([each for each in list_backups(running, "ledger") if each["status"] != "deleting"]) == 2
+
+
+def test_failed_restores_leave_the_data_as_it_was(running: NodeProcess, repositories: Path, tmp_path: Path) -> None:
+    deploy_notes(running, repositories, "diary")
+    running.ok("backups", "targets", "add", "fragile", str(tmp_path / "fragile"))
+    run_script(running, "diary", "head -c 2000000 /dev/urandom > /data/noise; touch /data/poison")
+    poisoned = back_up(running, "diary", "--target", "fragile")
+    run_script(running, "diary", "rm /data/*; echo current > /data/note")
+
+    failed = running.cli("backups", "restore", poisoned, "--yes")
+    assert (failed.code != 0, "The earlier data is back" in failed.err) == (True, True), failed.err
+    assert run_script(running, "diary", "ls /data; cat /data/note") == "note\ncurrent"
+
+    started = running.instances("diary")
+    damage_largest_pack(tmp_path / "fragile")
+    failed = running.cli("backups", "restore", poisoned, "--yes")
+    assert "BackupCorrupt" in failed.err, failed.err
+    assert running.api("GET", f"/api/v1/backups/{poisoned}").json()["status"] == "corrupt"
+    assert (running.instances("diary"), run_script(running, "diary", "cat /data/note")) == (started, "current")
+    assert not list_leftovers(running, "diary")
+
+    assert "WrongBackupKey" in running.cli("backups", "targets", "add", "twin", f"/{tmp_path / 'fragile'}").err
+    (tmp_path / "fragile").rename(tmp_path / "unmounted")
+    assert "has no repository" in running.cli("backups", "create", "diary", "--target", "fragile").err
+    assert not (tmp_path / "fragile").exists()
+
+
+def test_full_target_and_wrong_key_change_nothing(running: NodeProcess, repositories: Path, tmp_path: Path) -> None:
+    def change_key(old: str, new: str) -> None:
+        (file := tmp_path / "key").write_text(new)
+        command = ["restic", "--no-cache", f"--repo={disk / 'album'}", "key", "passwd", f"--new-password-file={file}"]
+        subprocess.run(command, env=running.environment | {"RESTIC_PASSWORD": old}, timeout=120, check=True)
+
+    deploy_notes(running, repositories, "album", "database")
+    run_script(running, "album", "echo first > /data/note")
+    running.api("PUT", "/api/v1/secrets/tiny/key", {"value": "the-first-key"}).raise_for_status()
+    with mount_small_disk(tmp_path / "disk") as disk:
+        running.ok("backups", "targets", "add", "tiny", str(disk / "album"), "--key", "tiny/key")
+        backup = back_up(running, "album", "--target", "tiny")
+        run_script(running, "album", "echo second > /data/note; head -c 6000000 /dev/urandom > /data/noise")
+        before = run_script(running, "album", "md5sum /data/*")
+
+        change_key("the-first-key", "another-key")
+        failed = running.cli("backups", "restore", backup, "--yes")
+        assert "WrongBackupKey" in failed.err, failed.err
+        change_key("another-key", "the-first-key")
+        failed = running.cli("backups", "create", "album", "--target", "tiny")
+        assert "BackupTargetFull" in failed.err, failed.err
+        assert run_script(running, "album", "md5sum /data/*") == before
+        assert [each["status"] for each in list_backups(running, "album")] == ["failed", "succeeded"]
+        running.ok("backups", "verify", backup)
+
+
+def test_terminated_restore_keeps_the_application_stopped(running: NodeProcess, repositories: Path) -> None:
+    def find_failure() -> Any:
+        return running.api("GET", f"/api/v1/restores?backup={backup}").json()["restores"][0]["failure"]
+
+    def has_tried_healing() -> bool:
+        history = running.temporal("workflow", "show", "-w", "watch.index", "-o", "json").out
+        return '"restart_instance"' in history and history.count('"start_change"') > 1
+
+    def read_status() -> str:
+        return str(running.api("GET", "/api/v1/apps/index").json()["status"])
+
+    deploy_notes(running, repositories, "index", more=", extra: /extra")
+    run_script(running, "index", "echo old | tee /data/note /extra/note")
+    backup = back_up(running, "index")
+    run_script(running, "index", "echo new | tee /data/note /extra/note")
+
+    # One of the two volumes has been replaced at this point.
+    started = start_and_crash(running, f"backups/{backup}/restore", {"replace": True}, "backup.replaced")
+    assert running.temporal("workflow", "terminate", "-w", "change.index").code == 0
+    running.up(200)
+    previous = started["id"]
+    assert f"iarnet backups restore {previous}" in until(find_failure, "the restore has failed", 120)["hint"]
+    assert read_status() == "degraded"
+    for command in (("start", "index"), ("backups", "create", "index")):
+        refused = running.cli(*command)
+        assert f"iarnet backups restore {previous}" in " ".join(refused.err.split()), refused
+    assert "in use" in running.cli("backups", "rm", previous, "--yes").err
+    until(has_tried_healing, "the health watch has tried a restart and a deployment", 120)
+    assert running.cli("exec", "index", "files", "--", "true").code != 0
+
+    running.ok("backups", "restore", previous, "--yes")
+    assert run_script(running, "index", "cat /data/note /extra/note") == "new\nnew"
+    until(lambda: read_status() == "running", "it is running")
+    until(lambda: not list_leftovers(running, "index"), "the scratch volumes are gone")
+
+
+def test_backup_whose_step_was_completed_through_temporal_fails(running: NodeProcess, repositories: Path) -> None:
+    async def complete_pending_activity() -> None:
+        client = await connect_client(running)
+        (pending,) = (await client.get_workflow_handle("change.draft").describe()).raw_description.pending_activities
+        request = RespondActivityTaskCompletedByIdRequest(
+            namespace=running.namespace, workflow_id="change.draft", activity_id=pending.activity_id
+        )
+        await client.workflow_service.respond_activity_task_completed_by_id(request)
+
+    deploy_notes(running, repositories, "draft")
+    start_and_crash(running, "backups", {"app": "draft"}, "backup.written")
+    asyncio.run(complete_pending_activity())
+    running.up(200)
+    (backup,) = until(lambda: [b for b in list_backups(running, "draft") if b["finished_at"]], "it has ended", 120)
+    assert (backup["status"], "did not run" in backup["failure"]["message"]) == ("failed", True)
+
+
+def test_backup_and_restore_continue_after_crashes(running: NodeProcess, repositories: Path) -> None:
+    def crash_during(path: str, body: dict[str, Any], *points: str) -> str:
+        for point in points:
+            Path(running.extra["IARNET_FAULTS"], point).touch()
+        started = running.api("POST", f"/api/v1/{path}", body).raise_for_status().json()
+        for point in points:
+            until(lambda: running.is_dead, f"the node has reached {point}", 200)
+            assert running.process
+            assert running.process.poll() == -signal.SIGKILL
+            running.start()
+        until(lambda: running.is_responding, "the node is back", 200)
+        run = started["run"]
+        result = running.temporal("workflow", "result", "-w", run["workflow_id"], "-r", run["run_id"], timeout_s=200)
+        assert result.code == 0, result.out
+        return str(started["id"])
+
+    deploy_notes(running, repositories, "journal", "database")
+    run_script(running, "journal", "echo first > /data/note")
+    backup = crash_during("backups", {"app": "journal"}, "backup.paused", "backup.written")
+    run_script(running, "journal", "echo second > /data/note; touch /data/later")
+    crash_during(f"backups/{backup}/restore", {"replace": True}, "backup.scratch-started", "backup.replaced")
+    assert run_script(running, "journal", "ls /data; cat /data/note") == "note\nfirst"
+    assert not list_leftovers(running, "journal")
+
+
+def test_schedule_backs_up_to_s3_and_applies_its_retention(
+    running: NodeProcess, repositories: Path, tmp_path: Path
+) -> None:
+    def list_good() -> list[str]:
+        return [each["id"] for each in list_backups(running, "memo") if each["status"] == "succeeded"]
+
+    deploy_notes(running, repositories, "memo")
+    run_script(running, "memo", "echo kept > /data/note")
+    for name, value in (("s3/access", ACCESS_KEY), ("s3/secret", SECRET_KEY), ("s3/wrong", "not-the-secret-key")):
+        running.api("PUT", f"/api/v1/secrets/{name}", {"value": value}).raise_for_status()
+    with run_s3_server(tmp_path / "s3") as url:
+        add = ("backups", "targets", "add", "offsite", f"{url}/backups/memo", "--access-key", "s3/access")
+        assert "denies access" in running.cli(*add, "--secret-key", "s3/wrong").err
+        running.ok(*add, "--secret-key", "s3/secret")
+        keep = ("--keep-last", "1", "--keep-daily", "0", "--keep-weekly", "0")
+        schedule = running.ok("--json", "backups", "schedule", "memo", "--every", "744", "--target", "offsite", *keep)
+        trigger = ("schedule", "trigger", "--schedule-id", "backup-schedule.memo")
+        until(lambda: running.temporal(*trigger).code == 0, "the Temporal Schedule exists")
+        (first,) = until(list_good, "the first backup has succeeded", 200)
+        assert schedule.json["at"] == "02:00"
+        assert run_schedule(running, "memo") == 0
+        until(lambda: first not in [each["id"] for each in list_backups(running, "memo")], "it has expired", 200)
+        (second,) = list_good()
+        assert running.ok("--json", "backups", "verify", second).json["checks"][0]["level"] == "files"
+
+        # The documented way to read a backup without a node.
+        key = running.ok("backups", "targets", "key", "offsite").out.strip()
+        environment = {"RESTIC_PASSWORD": key, "AWS_ACCESS_KEY_ID": ACCESS_KEY, "AWS_SECRET_ACCESS_KEY": SECRET_KEY}
+        restic = ["restic", "--no-cache", "--repo", f"s3:{url}/backups/memo", "snapshots", "--json"]
+        listed = subprocess.run(
+            restic, env=running.environment | environment, capture_output=True, text=True, timeout=120, check=True
+        )
+        assert (f"backup={first}" in listed.stdout, f"backup={second}" in listed.stdout) == (False, True)
+    assert "BackupTargetUnavailable" in running.cli("backups", "create", "memo").err
+    assert "BackupTargetUnavailable" in running.cli("backups", "restore", second, "--yes").err
+    assert (list_good(), run_script(running, "memo", "cat /data/note")) == ([second], "kept")
+
+    running.ok("stop", "memo")
+    assert run_schedule(running, "memo") != 0
+    assert "missed: memo is stopped" in " ".join(running.ok("events", "memo").out.split())
+    assert list_good() == [second]
+
+
+@pytest.mark.timeout(900)  # includes starting the shared cluster
+def test_postgres_is_restored_on_kubernetes(kube: KubernetesCluster, tmp_path: Path) -> None:
+    require_restic()
+    for image in ("postgres:15", HELPER_IMAGE):
+        kube.push_image(image)
+    with run_cluster_node(tmp_path / "node", kube) as node:
+        node.ok("resources", "create", "postgres", "register", "--set", "version=15")
+        query(node, "register", "CREATE TABLE rows AS SELECT generate_series(1, 1000) AS n")
+        backup = back_up(node, "register")
+        query(node, "register", "DROP TABLE rows")
+        node.ok("backups", "restore", backup, "--yes")
+        assert query(node, "register", "SELECT count(*) FROM rows") == "1000"
+        until(lambda: len(list_objects(kube, node, "register", "pvc")) == 1, "the scratch volume is gone", 120)

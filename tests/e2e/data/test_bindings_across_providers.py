@@ -1,0 +1,113 @@
+"""A resource and its client on different providers: the local engine, a peer and a Kubernetes cluster."""
+
+from collections.abc import Iterator
+from contextlib import ExitStack
+from pathlib import Path
+
+import pytest
+
+from iarnet.providers.docker.gateway_container import DEFAULT_BASE_IMAGE
+from tests.support.node.busybox import application, worker
+from tests.support.node.cluster import ClusterNode, create_cluster, start_network
+from tests.support.node.harness import until
+from tests.support.node.mixed_network import forward_loopback_port
+from tests.support.providers.docker_engine import IMAGE
+from tests.support.providers.kubernetes_cluster import KubernetesCluster
+from tests.support.providers.kubernetes_links import link_hosts
+
+pytestmark = [pytest.mark.e2e, pytest.mark.slow]
+
+WITHIN_S = 180
+# A web server that asks for a password, so that the hosts need no other image than BusyBox.
+TYPE = f"""
+name: vault
+settings: {{memory: {{default: 32Mi}}}}
+component:
+  image: {IMAGE}
+  command:
+    - sh
+    - -c
+    - mkdir /tmp/p; echo ok > /tmp/p/index.html; echo "/:app:$PASSWORD" > /tmp/c;
+      exec httpd -f -p 8080 -h /tmp/p -c /tmp/c
+  ports: [8080/tcp]
+  secrets: {{PASSWORD: password}}
+  health: {{type: tcp, interval: 1s}}
+  stop_grace_period: 0s
+binding:
+  port: 8080
+  env: {{VAULT_URL: "http://app:{{{{password}}}}@{{{{host}}}}:{{{{port}}}}/"}}
+"""
+IMAGES = (IMAGE, DEFAULT_BASE_IMAGE)
+
+
+@pytest.fixture
+def type_settings(tmp_path: Path) -> dict[str, str]:
+    (directory := tmp_path / "types").mkdir()
+    (directory / "vault.yaml").write_text(TYPE)
+    return {"IARNET_RESOURCES__TYPE_DIR": str(directory)}
+
+
+@pytest.fixture
+def with_peer(tmp_path: Path, type_settings: dict[str, str]) -> Iterator[ClusterNode]:
+    with create_cluster(tmp_path / "nodes") as cluster:
+        hub = cluster.add_node_with_engine(None, IMAGES, **type_settings)
+        peer = cluster.add_node_with_engine(None, IMAGES, IARNET_SHARING__IMAGES=IMAGE)
+        peer.name = "other"
+        start_network(hub, peer)
+        hub.ok("network", "trust", peer.name)
+        until(lambda: "other" in hub.ok("providers").out, "the peer's provider is listed")
+        yield hub
+
+
+@pytest.fixture
+def with_kubernetes(
+    kubernetes_cluster: KubernetesCluster, tmp_path: Path, type_settings: dict[str, str]
+) -> Iterator[ClusterNode]:
+    with ExitStack() as stack:
+        kube = stack.enter_context(kubernetes_cluster.scope())
+        namespace = kube.create_namespace()
+        kube.push_image(IMAGE)
+        cluster = stack.enter_context(create_cluster(tmp_path / "nodes"))
+        hub = cluster.add_node_with_engine(None, IMAGES, IARNET_BUILDS__REGISTRY=kube.registry, **type_settings)
+        stack.enter_context(link_hosts(kube, hub.host))
+        stack.enter_context(forward_loopback_port(hub.host, int(kube.registry.rpartition(":")[2])))
+        start_network(hub)
+        options = ("--kubeconfig", str(kube.kubeconfig), "--namespace", namespace)
+        hub.ok("providers", "add", "other", *options)
+        yield hub
+
+
+@pytest.mark.timeout(900)
+@pytest.mark.parametrize("setup", ["with_peer", "with_kubernetes"])
+def test_client_reaches_its_resource_from_every_provider(
+    request: pytest.FixtureRequest, setup: str, tmp_path: Path
+) -> None:
+    hub: ClusterNode = request.getfixturevalue(setup)
+
+    def run_script(script: str) -> str:
+        return hub.cli("exec", "caller", "web", "--", "sh", "-c", script).out.strip()
+
+    def assert_connected() -> None:
+        until(lambda: run_script('timeout 5 wget -qO- "$VAULT_URL"') == "ok", "the client connects", WITHIN_S)
+
+    hub.ok("resources", "create", "vault", "safe", "--provider=local-docker")
+    source = application(tmp_path / "caller", worker("web", placement="{provider: other}", stop_grace_period="0s"))
+    hub.ok("deploy", source.url, "--name", "caller")
+    hub.ok("resources", "bind", "safe", "caller")
+    assert_connected()
+    url = run_script('echo "$VAULT_URL"')
+
+    # The client keeps its instance and its address while the resource joins it.
+    instances = hub.instances("caller")
+    hub.ok("move", "safe", "server", "--to=other")
+    assert_connected()
+    assert (hub.instances("caller"), run_script('echo "$VAULT_URL"')) == (instances, url)
+
+    hub.ok("deploy", "caller", "--set=web.placement.provider=local-docker")
+    assert_connected()
+    assert "Restarted caller" in hub.ok("resources", "rotate", "safe", "--yes").out
+    assert_connected()
+    hub.ok("resources", "unbind", "safe", "caller")
+    assert run_script('echo "$VAULT_URL"') == ""
+    networks = ("network", "ls", "--quiet", "--filter=label=iarnet.app=safe")
+    until(lambda: not hub.engine.docker(*networks).strip(), "the unused tunnel is removed", WITHIN_S)

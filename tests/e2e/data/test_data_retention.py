@@ -1,0 +1,251 @@
+"""No sequence of changes loses data, in any kind of mount, on a node with two engines.
+
+The examples are the same in every run, and a failure prints its steps. `HYPOTHESIS_PROFILE=deep` runs more and random
+ones; repeat such a run with the `@reproduce_failure` decorator that it prints.
+"""
+
+import os
+import secrets
+import shutil
+import tempfile
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
+from dataclasses import dataclass, replace
+from io import BytesIO
+from pathlib import Path
+from typing import Any
+
+import docker
+import pytest
+from hypothesis import HealthCheck, Phase, note, settings
+from hypothesis import strategies as st
+from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, rule, run_state_machine_as_test
+
+from tests.conftest import skip_missing
+from tests.support.node.harness import NodeProcess, run_node, until
+from tests.support.node.repository import repository
+from tests.support.providers.docker_engine import IMAGE, sweeping_client
+from tools.chaos.engine_faults import PrivateDockerd
+
+pytestmark = [pytest.mark.slow, pytest.mark.docker]
+
+LOCAL, SECOND = "local-docker", "second"
+SECOND_MEMORY_MIB = 256
+MARKERS = {
+    "store": ("/named/m", "/anonymous/m", "/image/m", "/empty/m", "/srv/data/m", "/srv/shop.db"),
+    "web": ("/image/m", "/srv/site/m", "/srv/notes.json"),
+}
+"""The marker files of each role. `store` stops before its successor starts; `web` can have several replicas."""
+ACTIONS = (
+    "edit",
+    "deploy",
+    "stop",
+    "start",
+    "restart",
+    "scale",
+    "rollback",
+    "rename key",
+    "rename store",
+    "rename web",
+)
+
+
+@dataclass(frozen=True)
+class Project:
+    """The state of the repository. Names end in a digit, so that a second rename restores the first name."""
+
+    release: int = 0
+    store: int = 0
+    web: int = 0
+    key: int = 0
+    store_memory_mib: int = 32
+
+    def render(self, image: str) -> dict[str, str]:
+        compose = f"""\
+services:
+  store{self.store}:
+    image: {image}
+    command: [sleep, "1000001"]
+    mem_limit: {self.store_memory_mib}m
+    volumes: ["key{self.key}:/named", /anonymous, "./empty:/empty", "./data:/srv/data", "./shop.db:/srv/shop.db"]
+  web{self.web}:
+    image: {image}
+    command: [sleep, "1000002"]
+    mem_limit: 32m
+    volumes: ["./site:/srv/site", "./notes.json:/srv/notes.json"]
+volumes:
+  key{self.key}:
+"""
+        committed = dict.fromkeys(("data/release", "site/release", "shop.db", "notes.json"), f"{self.release}\n")
+        return {"compose.yaml": compose, "empty/.gitkeep": "", **committed}
+
+
+@dataclass(frozen=True)
+class Cluster:
+    node: NodeProcess
+    engines: dict[str, docker.DockerClient]
+    image: str
+    directory: Path
+
+
+class DataRetentionMachine(RuleBasedStateMachine):
+    """One application whose markers must outlast every step."""
+
+    def __init__(self, cluster: Cluster, provider: str) -> None:
+        super().__init__()
+        self.provider = provider
+        self.cluster, self.node = cluster, cluster.node
+        self.app = f"a{secrets.token_hex(2)}-{self.node.name}"
+        self.source = repository(cluster.directory / self.app)
+        self.committed = Project()
+        self.revisions: dict[int, Project] = {}
+        self.revision = 0
+        self.is_running = False
+
+    @initialize(actions=st.permutations(ACTIONS))
+    def deploy_and_write_markers(self, actions: list[str]) -> None:
+        """Start on the chosen provider. Placement usually prefers the second engine if the application fits."""
+        self.actions = actions
+        self.commit(store_memory_mib=2 * SECOND_MEMORY_MIB if self.provider == LOCAL else 32)
+        # The scores depend on how much of this machine's memory is in use.
+        other = LOCAL if self.provider == SECOND else SECOND
+        self.node.ok("providers", "cordon", other)
+        try:
+            self.node.ok("deploy", self.source.url, "--name", self.app)
+        finally:
+            self.node.ok("providers", "uncordon", other)
+        self.record_revision()
+        assert {instance["provider_id"] for instance in self.list_instances()} == {self.provider}
+        for role, paths in MARKERS.items():
+            self.execute(role, "sh", "-c", 'for path; do echo "$path" > "$path"; done', "sh", *paths)
+        self.commit(store_memory_mib=32)
+
+    @rule(skip=st.integers(0, len(ACTIONS) - 1))
+    def apply_next_action(self, skip: int) -> None:
+        """Prefer the actions that ran least recently, so that a few steps cover all of them."""
+        action = self.actions.pop(skip // 3)
+        self.actions.append(action)
+        note(f"# {action}")
+        self.apply(action)
+
+    def apply(self, action: str) -> None:
+        if action == "edit":
+            self.commit(release=self.committed.release + 1)
+        elif action.startswith("rename"):
+            field = action.split()[1]
+            self.commit(**{field: 1 - getattr(self.committed, field)})
+        if action in ("edit", "deploy") or action.startswith("rename"):
+            # An override that names a component which no longer exists must be removed.
+            self.node.ok("deploy", self.app, "--set", f"web{1 - self.committed.web}.replicas=")
+            self.record_revision()
+        elif action == "stop":
+            self.node.ok("stop", self.app)
+            self.is_running = False
+        elif action == "restart" and self.is_running:
+            self.restart()
+        elif action in ("start", "restart"):
+            self.node.ok("start", self.app)
+            self.is_running = True
+        elif action == "scale":
+            running = self.revisions[self.revision]
+            replicas = 1 if len(self.list_instances()) > len(MARKERS) else 2
+            self.node.ok("scale", self.app, f"web{running.web}={replicas}")
+            self.record_revision(running)
+        else:
+            target = max((number for number in self.revisions if number < self.revision), default=self.revision)
+            self.node.ok("rollback", self.app, "--revision", str(target))
+            self.record_revision(self.revisions[target])
+
+    @invariant()
+    def finds_every_marker_and_the_deployed_release(self) -> None:
+        if not self.is_running:
+            return
+        release = str(self.revisions[self.revision].release)
+        for role, committed in (("store", "/srv/data/release"), ("web", "/srv/site/release")):
+            assert self.execute(role, "cat", *MARKERS[role], committed).split() == [*MARKERS[role], release]
+
+    def teardown(self) -> None:
+        try:
+            if self.revisions and not self.is_running:
+                self.apply("start")
+                self.finds_every_marker_and_the_deployed_release()
+        finally:
+            self.node.cli("delete", self.app, "--yes", "--delete-data")
+
+    def commit(self, **changes: int) -> None:
+        self.committed = replace(self.committed, **changes)
+        for name, text in self.committed.render(self.cluster.image).items():
+            self.source.write(name, text)
+        self.source.commit()
+
+    def record_revision(self, project: Project | None = None) -> None:
+        self.revision = self.node.api("GET", f"/api/v1/apps/{self.app}").json()["revision"]
+        self.revisions[self.revision] = project or self.committed
+        self.is_running = True
+
+    def restart(self) -> None:
+        def list_starts() -> set[str]:
+            return {each["started_at"] for each in self.list_instances() if each["state"] == "running"}
+
+        before = list_starts()
+        self.node.ok("restart", self.app)
+        until(lambda: len(list_starts() - before) == len(before), "every instance has restarted", 120)
+
+    def list_instances(self) -> list[dict[str, Any]]:
+        return list(self.node.api("GET", f"/api/v1/apps/{self.app}/instances").json()["instances"])
+
+    def execute(self, role: str, *command: str) -> str:
+        """Run a command in the first replica, directly on its engine."""
+        [instance] = (i for i in self.list_instances() if i["component"].startswith(role) and i["replica"] == 0)
+        result = self.cluster.engines[instance["provider_id"]].containers.get(instance["id"]).exec_run(list(command))
+        assert result.exit_code == 0, result.output
+        return str(result.output.decode())
+
+
+@contextmanager
+def run_second_engine() -> Iterator[str]:
+    with tempfile.TemporaryDirectory(prefix="ice-") as directory:
+        daemon = PrivateDockerd(Path(directory))
+        try:
+            daemon.start()
+            yield daemon.url
+        finally:
+            daemon.stop()
+
+
+@pytest.fixture(scope="module")
+def cluster(tmp_path_factory: pytest.TempPathFactory, docker_url: str) -> Iterator[Cluster]:
+    tmp_path = tmp_path_factory.mktemp("retention")
+    if os.geteuid() != 0 or not shutil.which("dockerd"):
+        skip_missing("dockerd with root privileges, for a second engine,")
+    with ExitStack() as stack:
+        urls = {LOCAL: docker_url, SECOND: stack.enter_context(run_second_engine())}
+        engines = {id: docker.DockerClient(base_url=url, version="auto") for id, url in urls.items()}
+        for engine in engines.values():
+            stack.callback(engine.close)
+        # The engines share this machine's routing table, so stay away from the subnets of other tests.
+        # Unlike the default policy, bin packing ignores CPU usage and latency, which other tests affect.
+        variables = {"IARNET_DOCKER__NETWORK_POOL": "10.197.0.0/16", "IARNET_SCHEDULER__POLICY": "bin-pack"}
+        node = stack.enter_context(run_node(tmp_path / "node", docker_url, **variables))
+        stack.enter_context(sweeping_client(urls[SECOND], node.name))
+        image = f"with-volume:{node.name}"
+        engines[LOCAL].images.build(fileobj=BytesIO(f"FROM {IMAGE}\nVOLUME /image\n".encode()), tag=image, rm=True)
+        stack.callback(engines[LOCAL].images.remove, image, force=True)
+        limits = {"memory_bytes": SECOND_MEMORY_MIB << 20}
+        registration = {"id": SECOND, "name": SECOND, "type": "docker", "url": urls[SECOND], "limits": limits}
+        added = node.api("POST", "/api/v1/providers", registration)
+        assert added.is_success, added.text
+        yield Cluster(node, engines, image, tmp_path)
+
+
+@pytest.mark.timeout(1200)  # about 25 changes
+@pytest.mark.parametrize("provider", [LOCAL, SECOND])
+def test_markers_survive_any_sequence_of_changes(cluster: Cluster, provider: str) -> None:
+    bounds = settings(
+        max_examples=2 if settings().derandomize else 20,
+        stateful_step_count=len(ACTIONS) + 2,
+        phases=[Phase.generate],  # shrinking would take hours
+        suppress_health_check=list(HealthCheck),
+        print_blob=True,
+    )
+    run_state_machine_as_test(lambda: DataRetentionMachine(cluster, provider), settings=bounds)  # type: ignore[no-untyped-call]

@@ -1,0 +1,135 @@
+"""A node that is restored from its backup into an empty directory manages its running applications again."""
+
+import shutil
+from contextlib import suppress
+from pathlib import Path
+
+import docker
+import httpx
+import pytest
+
+from iarnet.models.volume_helper import HELPER_IMAGE
+from iarnet.providers.docker.gateway_container import DEFAULT_BASE_IMAGE
+from tests.support.data.backups import require_restic
+from tests.support.node.busybox import application, server, worker
+from tests.support.node.cluster import create_cluster, start_network, start_nodes
+from tests.support.node.harness import HTTP, NodeProcess, until
+from tests.support.node.tasks import describe_script, get_task, submit, wait_for_end, wait_for_output
+from tests.support.providers.docker_engine import IMAGE, sweeping_client
+
+pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
+
+WITHIN_S = 120
+QUICK = {"stop_grace_period": "1s"}
+
+
+def is_serving(url: str) -> bool:
+    with suppress(httpx.HTTPError):
+        return HTTP.get(url, timeout=5).text == "ok\n"
+    return False
+
+
+def list_running(engine: docker.APIClient, node: NodeProcess, app: str) -> set[str]:
+    return {
+        c["Id"] for c in engine.containers(filters={"label": [f"iarnet.owner={node.owner}", f"iarnet.app={app}"]})
+    }
+
+
+def get_status(node: NodeProcess, app: str) -> str:
+    return str(node.api("GET", f"/api/v1/apps/{app}").json()["status"])
+
+
+def test_restored_node_manages_its_applications(tmp_path: Path, docker_url: str, repositories: Path) -> None:
+    require_restic()
+    old = NodeProcess(tmp_path / "old", docker_url)
+    new = NodeProcess(tmp_path / "new", docker_url, old.name)
+    (tmp_path / "key").write_text("correct horse")
+    repository = (str(tmp_path / "repository"), "--key-file", str(tmp_path / "key"))
+    with sweeping_client(docker_url, old.name) as engine:
+        try:
+            old.up()
+            old.api("PUT", "/api/v1/secrets/password", {"value": "hunter22"}).raise_for_status()
+            source = application(repositories / "revived", server(volumes="{data: /data}", **QUICK))
+            old.ok("deploy", source.url, "--name", "revived", "--secret", "web.env.PASSWORD=password")
+            old.ok("exec", "revived", "web", "--", "sh", "-c", "echo kept > /data/file")
+            idle = application(repositories / "idle", worker("idle", **QUICK))
+            old.ok("deploy", idle.url, "--name", "updated")
+            (task,) = submit(old, describe_script("echo started; sleep 1000"))
+            wait_for_output(old, task, "started")
+            old.ok("node", "backup", *repository, "--init")
+
+            old.ok("deploy", "updated", "--set", "idle.env.VERSION=2")
+            old.ok("deploy", idle.url, "--name", "unrecorded")
+            url, token, apps = old.address("revived"), old.token, ("revived", "updated", "unrecorded", "iarnet-tasks")
+            before = {app: list_running(engine, old, app) for app in apps}
+            old.kill()
+            # Its Envoy and its Temporal server still run, and nothing records them any more.
+            shutil.rmtree(old.data)
+
+            new.directory.mkdir()
+            new.ok("node", "restore", *repository)
+            assert is_serving(url)
+            new.up()
+            assert new.token == token
+            until(lambda: get_status(new, "updated") == "degraded", "the later deployment is noticed", WITHIN_S)
+            assert "has changed since the node's backup" in new.ok("events", "updated").out
+            until(lambda: is_serving(url), "the new gateway serves the same address", WITHIN_S)
+
+            (container,) = before["revived"]
+            engine.kill(container)
+            until(lambda: list_running(engine, new, "revived"), "the container is restarted", WITHIN_S)
+            assert {app: list_running(engine, new, app) for app in apps} == before
+
+            source.write("README", "later").commit()
+            new.ok("deploy", "revived", "--set", "web.env.VERSION=2")
+            assert list_running(engine, new, "revived") != before["revived"]
+            read = new.ok("exec", "revived", "web", "--", "sh", "-c", 'cat /data/file; [ "$PASSWORD" = hunter22 ]')
+            assert (read.out, new.address("revived"), is_serving(url)) == ("kept\n", url, True)
+
+            assert get_task(new, task)["state"] == "running"
+            new.ok("tasks", "stop", task)
+            assert wait_for_end(new, task)["state"] == "stopped"
+
+            new.ok("deploy", "updated")
+            assert (get_status(new, "updated"), len(list_running(engine, new, "updated"))) == ("running", 1)
+            assert list_running(engine, new, "unrecorded") == before["unrecorded"]
+            new.ok("reconcile")
+            assert not list_running(engine, new, "unrecorded")
+        finally:
+            for node in (new, old):
+                node.cleanup()
+
+
+def test_component_that_moved_after_the_backup_never_starts_on_its_old_volume(
+    tmp_path: Path, repositories: Path
+) -> None:
+    require_restic()
+    (tmp_path / "key").write_text("correct horse")
+    repository = (str(tmp_path / "repository"), "--key-file", str(tmp_path / "key"))
+    images = (IMAGE, HELPER_IMAGE, DEFAULT_BASE_IMAGE)
+    with create_cluster(tmp_path / "nodes") as cluster:
+        node = cluster.add_node_with_engine(images=images)
+        peer = cluster.add_node_with_engine(images=images, IARNET_SHARING__IMAGES="*")
+        start_network(node, peer)
+        until(lambda: peer.name in node.ok("providers").out, "the peer's provider is listed")
+        source = application(repositories / "emigrant", worker("db", volumes="{data: /data}", **QUICK))
+        node.ok("deploy", source.url, "--name", "emigrant")
+        node.ok("exec", "emigrant", "db", "--", "sh", "-c", "echo old > /data/file")
+        node.ok("node", "backup", *repository, "--init")
+        node.ok("move", "emigrant", "db", "--to", peer.name)
+        node.ok("exec", "emigrant", "db", "--", "sh", "-c", "echo new > /data/file")
+
+        node.cleanup()
+        shutil.rmtree(node.data)
+        node.ok("node", "restore", *repository)
+        start_nodes(node)
+        hint = "iarnet volumes confirm emigrant db"
+        until(lambda: hint in node.ok("events", "emigrant").out, "healing refuses the old volume", WITHIN_S)
+        assert hint in " ".join(node.cli("deploy", "emigrant").err.split())
+        assert (node.list_containers("emigrant", stopped=True), len(peer.list_containers("emigrant"))) == ([], 1)
+
+        until(lambda: node.list_statuses() == {peer.name: "alive"}, "the peer is found again", WITHIN_S)
+        node.ok("volumes", "confirm", "emigrant", "db", "--provider", peer.name)
+        node.ok("start", "emigrant")
+        assert node.ok("exec", "emigrant", "db", "--", "cat", "/data/file").out == "new\n"
+        assert (node.list_containers("emigrant", stopped=True), len(peer.list_containers("emigrant"))) == ([], 1)

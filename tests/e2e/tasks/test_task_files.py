@@ -1,0 +1,120 @@
+"""Input and output files of container tasks."""
+
+import os
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import httpx
+import pytest
+
+from tests.support.archives import pack_files, unpack_files
+from tests.support.node.harness import NodeProcess, run_node
+from tests.support.node.tasks import IMAGE, MIB, describe_script, submit, upload, wait_for_end
+
+pytestmark = [pytest.mark.e2e, pytest.mark.docker]
+
+_HOW_TO = Path(__file__).parents[3] / "docs" / "how-to" / "run-tasks.md"
+
+
+@pytest.fixture(scope="module")
+def node(tmp_path_factory: pytest.TempPathFactory, docker_url: str) -> Iterator[NodeProcess]:
+    limits = {"IARNET_TASKS__MAX_FILE_SIZE": "8Mi", "IARNET_TASKS__MAX_FILES": "50"}
+    with run_node(tmp_path_factory.mktemp("node"), docker_url, **limits) as made:
+        yield made
+
+
+def download(node: NodeProcess, task_id: str, path: str = "") -> httpx.Response:
+    return node.api("GET", f"/api/v1/tasks/{task_id}/download?path={path}")
+
+
+def describe_writer(script: str, **fields: Any) -> dict[str, Any]:
+    return describe_script(f'cd "$IARNET_OUTPUT_DIR"; {script}', outputs=True, **fields)
+
+
+def test_files_pass_through_an_array_to_a_dependent_task(node: NodeProcess) -> None:
+    content = os.urandom(MIB + 12345)
+    data = upload(node, pack_files({"deep/data": content, "empty": b""}), "type=directory").json()
+    tool = upload(node, b'#!/bin/sh\ncat "$IARNET_INPUT_DIR/in/deep/data" > copy\n', "executable=true").json()
+    inputs = [{"name": "in", "upload": data["id"]}, {"name": "bin/tool", "upload": tool["id"]}]
+    script = "cat $IARNET_INPUT_DIR/parts/*/copy > all; echo '<script>' > page.html; ln -s /etc/passwd link; exit 3"
+    first, _, last = submit(
+        node,
+        describe_writer("$IARNET_INPUT_DIR/bin/tool", name="map", count=2, inputs=inputs, user="65534"),
+        describe_writer(script, inputs=[{"name": "parts", "task": "map"}]),
+    )
+    task = wait_for_end(node, last)
+    assert (task["state"], task["exit_code"], task["attempts"][0]["outputs"]["skipped"]) == ("failed", 3, ["link"])
+    assert [f["path"] for f in node.api("GET", f"/api/v1/tasks/{last}/files").json()["files"]] == ["all", "page.html"]
+    assert unpack_files(download(node, last).content) == {"all": content * 2, "page.html": b"<script>\n"}
+    page = download(node, last, "page.html")
+    assert (page.text, page.headers["content-type"]) == ("<script>\n", "application/octet-stream")
+    assert page.headers["content-disposition"].startswith("attachment")
+    assert (page.headers["x-content-type-options"], download(node, last, "link").status_code) == ("nosniff", 404)
+    assert download(node, first, "copy").content == content
+    node.api("DELETE", f"/api/v1/tasks/{first}").raise_for_status()
+    assert download(node, first).status_code == 404
+
+
+def test_unusable_inputs_are_refused_at_once(node: NodeProcess) -> None:
+    assert upload(node, bytes(8 * MIB + 1)).status_code == 413
+    assert upload(node, pack_files({"../outside": b"x"}), "type=directory").status_code == 400
+    large = upload(node, bytes(5 * MIB)).json()["id"]
+    for status, inputs in [
+        (404, [{"name": "a", "upload": "0" * 64}]),
+        (400, [{"upload": large}]),
+        (400, [{"name": "../a", "upload": large}]),
+        (400, [{"name": "a", "upload": large}, {"name": "a/b", "upload": large}]),
+        (413, [{"name": "a", "upload": large}, {"name": "b", "upload": large}]),
+        (400, [{"task": "silent"}]),
+    ]:
+        specs = [describe_script("true", name="silent"), describe_script("true", inputs=inputs)]
+        assert node.api("POST", "/api/v1/tasks", {"tasks": specs}).status_code == status, inputs
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("script", "reason"),
+    [
+        ("truncate -s 900G sparse", "more than 8Mi"),
+        ("truncate -s 5M a; ln a b", "more than 8Mi"),
+        ("touch $(seq 51)", "more than 50 files"),
+        ("cd /; rmdir $IARNET_OUTPUT_DIR; ln -s /etc $IARNET_OUTPUT_DIR", "replaced its output directory"),
+    ],
+)
+def test_task_fails_if_its_outputs_cannot_be_collected(node: NodeProcess, script: str, reason: str) -> None:
+    (id,) = submit(node, describe_writer(script))
+    task = wait_for_end(node, id)
+    assert (task["state"], task["exit_code"], task["error"]["code"]) == ("failed", 0, "OutputsUnavailable")
+    assert reason in task["error"]["message"]
+    assert reason in download(node, id).json()["detail"]
+
+
+@pytest.mark.slow
+def test_cli_uploads_inputs_and_downloads_outputs(node: NodeProcess, tmp_path: Path) -> None:
+    (tmp_path / "data" / "empty").mkdir(parents=True)
+    (tmp_path / "data" / "blob").write_bytes(content := os.urandom(3 * MIB))
+    (tmp_path / "note").write_text("hello")
+    inputs = ("--input", f"{tmp_path}/data", "--input", f"{tmp_path}/note:texts/a.txt")
+    script = 'cp -r "$IARNET_INPUT_DIR"/* "$IARNET_OUTPUT_DIR"; exit 4'
+    ran = node.cli("run", "-m", "32Mi", *inputs, "--output", f"{tmp_path}/out", IMAGE, "sh", "-c", script)
+    assert ran.code == 4, ran.err
+    assert (tmp_path / "out/data/blob").read_bytes() == content
+    assert (tmp_path / "out/data/empty").is_dir()
+    id = node.api("GET", "/api/v1/tasks?limit=1").json()["tasks"][0]["id"]
+    assert "texts/a.txt" in node.ok("tasks", "files", id).out
+    node.ok("tasks", "download", id, "texts/a.txt", "--output", f"{tmp_path}/one")
+    assert (tmp_path / "one/a.txt").read_text() == "hello"
+    (tmp_path / "data" / "link").symlink_to("/etc/passwd")
+    refused = node.cli("run", *inputs, IMAGE, "true")
+    assert (refused.code, "link is not a regular file" in refused.err) == (125, True), refused.err
+
+
+@pytest.mark.slow
+def test_documented_pipeline_passes_its_files(node: NodeProcess, tmp_path: Path) -> None:
+    section = _HOW_TO.read_text().partition("## Pass files in and out")[2]
+    (tmp_path / "count.yaml").write_text(section.partition("```yaml\n")[2].partition("```")[0])
+    (tmp_path / "book.txt").write_text("a b\nc\nd e f\n")
+    node.ok("tasks", "submit", f"{tmp_path}/count.yaml", "--output", f"{tmp_path}/results")
+    assert (tmp_path / "results/total/words").read_text() == "6\n"
+    assert sorted(each.name for each in (tmp_path / "results/split").iterdir()) == ["0", "1"]

@@ -1,0 +1,142 @@
+"""The commands that back up and restore a node, with the real restic and without a running node."""
+
+import asyncio
+import json
+from dataclasses import dataclass
+from datetime import UTC, datetime
+from functools import partial
+from pathlib import Path
+from shutil import copytree
+
+import pytest
+from typer.testing import CliRunner, Result
+
+from iarnet.cli.main import app as program
+from iarnet.models.move import Move, MovePlan
+from iarnet.secrets.encrypted_store import EncryptedSecretStore
+from iarnet.store.factory import open_store
+from tests.contract.store.builders import GIT
+from tests.support.data.backups import damage_largest_pack, require_restic
+from tests.support.data.s3_server import ACCESS_KEY, SECRET_KEY, run_s3_server
+from tests.support.postgres import temporary_cluster
+from tests.support.stores import new_store
+from workers.process.data_directory import lock_data_directory
+
+pytestmark = pytest.mark.slow
+
+now = partial(datetime.now, UTC)
+
+
+@dataclass
+class Machine:
+    """A directory with the data directory `old`, the password file `key`, and a backup in `repository`."""
+
+    root: Path
+
+    def call(
+        self, data_dir: str | Path, *words: str, repository: str | Path = "repository", **environ: str
+    ) -> Result:
+        location = str(repository) if "://" in str(repository) else str(self.root / repository)
+        arguments = ["--json", "node", words[0], location, "--key-file", str(self.root / "key"), *words[1:]]
+        base = {"HOME": str(self.root), "IARNET_DATA_DIR": str(self.root / data_dir), "IARNET_NODE_NAME": "one"}
+        return CliRunner().invoke(program, arguments, env=base | environ, catch_exceptions=False)
+
+
+async def create_node(directory: Path) -> None:
+    store = await new_store(directory / "iarnet.db", now)
+    await store.installation.get_or_create_owner("one-1")
+    await EncryptedSecretStore.open(store.secrets, directory / "secrets.key").put("password", "hunter22")
+    await store.apps.create("shop", GIT)
+    plan = MovePlan(components=("db",), source="a", target="b")
+    await store.moves.create(Move(id="0" * 12, app="shop", plan=plan, run_id="r", spare_copy="b", started_at=now()))
+    await store.aclose()
+    (directory / "network").mkdir()
+    (directory / "network" / "node.key").write_text("identity")
+    (directory / "config.yaml").write_text("agent: {region: north}")
+
+
+async def require_restored(directory: Path, url: str = "") -> None:
+    store = await open_store(url or f"sqlite:///{directory}/iarnet.db", now)
+    try:
+        assert await EncryptedSecretStore.open(store.secrets, directory / "secrets.key").get("password") == "hunter22"
+        assert (await store.moves.get("0" * 12)).keeps_spare_copy, "the move may have switched since"
+    finally:
+        await store.aclose()
+    assert (directory / "network" / "node.key").read_text() == "identity"
+    assert "north" in (directory / "config.restored.yaml").read_text()
+
+
+def read_error(result: Result) -> str:
+    assert result.exit_code, result.output
+    return str(json.loads(result.stderr.splitlines()[-1])["error"]["code"])
+
+
+@pytest.fixture(scope="module")
+def machine(tmp_path_factory: pytest.TempPathFactory) -> Machine:
+    require_restic()
+    machine = Machine(tmp_path_factory.mktemp("machine"))
+    asyncio.run(create_node(machine.root / "old"))
+    (machine.root / "key").write_text("correct horse\n")
+    assert read_error(machine.call("old", "backup")) == "NotFound", "a disk that is not mounted has no repository"
+    done = machine.call("old", "backup", "--init")
+    assert done.exit_code == 0, done.output
+    return machine
+
+
+def test_restore_overwrites_nothing_and_leaves_nothing_after_a_failure(machine: Machine, tmp_path: Path) -> None:
+    new, key = tmp_path / "new", (machine.root / "old" / "secrets.key").read_bytes()
+    assert read_error(machine.call("old", "restore")) == "Conflict"
+    with lock_data_directory(machine.root / "old"):
+        assert "still running" in machine.call(new, "restore").stderr
+    (tmp_path / "wrong").write_text("wrong")
+    assert read_error(machine.call(new, "restore", "--key-file", str(tmp_path / "wrong"))) == "WrongBackupKey"
+    assert read_error(machine.call(new, "restore", "--id", "12345678")) == "NotFound"
+    damage_largest_pack(copytree(machine.root / "repository", tmp_path / "damaged"))
+    assert read_error(machine.call(new, "restore", repository=tmp_path / "damaged")) == "BackupCorrupt"
+    assert read_error(machine.call(new, "restore", IARNET_SECRETS__KEY_FILE=str(tmp_path / "wrong"))) == "Conflict"
+    unusable = f"sqlite:///{tmp_path}/wrong/iarnet.db"
+    assert read_error(machine.call(new, "restore", IARNET_DATABASE_URL=unusable)) == "PrerequisiteMissing"
+    assert sorted(each.name for each in new.rglob("*") if each.is_file()) == ["format", "node.lock"]
+
+    assert machine.call(new, "restore").exit_code == 0
+    asyncio.run(require_restored(new))
+    assert (machine.root / "old" / "secrets.key").read_bytes() == key == (new / "secrets.key").read_bytes()
+
+
+def test_backup_needs_the_right_key_and_another_place(machine: Machine, tmp_path: Path) -> None:
+    assert read_error(machine.call("old", "backup", "--init", repository="old/inside")) == "InvalidInput"
+    assert read_error(machine.call(tmp_path, "backup")) == "NotFound"
+    (tmp_path / "other.key").touch(mode=0o600)
+    (tmp_path / "other.key").write_text("A" * 43 + "=")
+    failed = machine.call("old", "backup", IARNET_SECRETS__KEY_FILE=str(tmp_path / "other.key"))
+    assert read_error(failed) == "InvalidConfig"
+
+
+def test_retention_spares_other_nodes(machine: Machine, tmp_path: Path) -> None:
+    call = partial(machine.call, repository=copytree(machine.root / "repository", tmp_path / "repository"))
+    other = json.loads(call("old", "backup", IARNET_NODE_NAME="two").stdout)["backup"]
+    newest = json.loads(call("old", "backup", "--keep", "1").stdout)
+    assert len(newest["deleted"]) == 1
+    assert json.loads(call("old", "backups").stdout)["backups"] == [newest["backup"], other]
+    assert "several nodes" in call(tmp_path / "new", "restore").stderr
+
+
+def test_postgresql_is_filled_once_and_then_kept(machine: Machine, tmp_path: Path) -> None:
+    with temporary_cluster() as server:
+        url = f"{server}/postgres"
+        for name, is_store_restored in (("first", True), ("second", False)):
+            done = machine.call(tmp_path / name, "restore", IARNET_DATABASE_URL=url)
+            assert json.loads(done.stdout)["is_store_restored"] == is_store_restored, done.output
+            asyncio.run(require_restored(tmp_path / name, url))
+        call = partial(machine.call, repository=tmp_path / "repository")
+        assert call(tmp_path / "first", "backup", "--init", IARNET_DATABASE_URL=url).exit_code == 0
+
+
+def test_bucket(machine: Machine, tmp_path: Path) -> None:
+    with run_s3_server(tmp_path / "s3") as url:
+        call = partial(machine.call, repository=f"{url}/nodes/one", AWS_ACCESS_KEY_ID=ACCESS_KEY)
+        assert read_error(call("old", "backup", AWS_SECRET_ACCESS_KEY="")) == "InvalidInput"
+        for data_dir, *words in (("old", "backup", "--init"), (str(tmp_path / "new"), "restore")):
+            done = call(data_dir, *words, AWS_SECRET_ACCESS_KEY=SECRET_KEY)
+            assert done.exit_code == 0, done.output
+    asyncio.run(require_restored(tmp_path / "new"))

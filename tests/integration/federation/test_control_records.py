@@ -1,0 +1,450 @@
+"""Control records and adoption among members with real stores, gossip and mTLS, but without providers."""
+
+import asyncio
+import shutil
+import tarfile
+from base64 import b64decode
+from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Sequence
+from contextlib import AsyncExitStack, aclosing
+from datetime import timedelta
+from itertools import product
+from pathlib import Path
+from secrets import token_bytes, token_hex
+
+import pytest
+from temporalio.testing import ActivityEnvironment
+
+from activities.sources import SourceActivities
+from iarnet.config.settings import Settings
+from iarnet.errors import (
+    AlreadyExists,
+    Conflict,
+    Forbidden,
+    InvalidInput,
+    NotFound,
+    RefNotFound,
+    StaleEpoch,
+    Unauthorized,
+)
+from iarnet.federation.adoption.adoption import AdoptionService
+from iarnet.federation.adoption.app_state import read_app_state
+from iarnet.federation.adoption.context import ControlContext
+from iarnet.federation.adoption.exchange import RecordExchange
+from iarnet.federation.adoption.records import open_record, sign_record, verify_record
+from iarnet.models.app import Promotion
+from iarnet.models.component import BuildSpec, EnvVar
+from iarnet.models.control import (
+    EXCHANGE_RECORD,
+    LIST_RECORDS,
+    AdoptRequest,
+    AdoptResult,
+    AppState,
+    ControlClaim,
+    ControlEntry,
+    RecordedSecret,
+    derive_adoption_epoch,
+)
+from iarnet.models.image import BuildRequest
+from iarnet.models.managed_resource import ManagedResource
+from iarnet.models.network import Peer
+from iarnet.models.source import GitSource, SourceSnapshot
+from iarnet.models.workflow_io import ImportRequest
+from iarnet.network.base import SealingCredentials
+from iarnet.network.loopback import LoopbackCalls
+from iarnet.providers.builds.inputs import open_build_inputs
+from iarnet.providers.builds.unavailable_builder import UnavailableImageBuilder
+from iarnet.providers.registry import ProviderRegistry
+from iarnet.secrets.encrypted_store import EncryptedSecretStore
+from iarnet.sources.base import CommitRequest
+from iarnet.sources.code_repository import GitCodeRepository
+from iarnet.sources.git import GitSourceStore
+from iarnet.store.sql import SqlStore
+from iarnet.traffic.certificates.internal_ca import INTERNAL_CA_SECRET
+from tests.support.network.control_records import CREATED_AT, build_claim, build_record, build_state
+from tests.support.network.member_credentials import now
+from tests.support.network.members import Members, RunningMember, create_members, wait_until
+from tests.support.network.network_credentials import InMemoryNetwork
+from tests.support.node.repository import repository
+from tests.support.stores import new_store
+from workers.wiring.sharing import NodeSharing
+
+SECRET = RecordedSecret(value="correct horse", version="ab" * 12)
+
+
+class Node:
+    """A member that exchanges records and adopts. It is its own `ControlHost`."""
+
+    def __init__(self, member: RunningMember, store: SqlStore, directory: Path) -> None:
+        self.member, self.store, name = member, store, member.name
+        self.secrets = EncryptedSecretStore(store.secrets, token_bytes(32))
+        providers = ProviderRegistry(node=name, owner=name, secrets=self.secrets)
+        sharing = NodeSharing(Settings(data_dir=directory, node_name=name), store, self.secrets, providers, name, now)
+        self.table, calls = sharing.controllers, LoopbackCalls(member.calls, member.methods)
+        calls.get_member = lambda: member.credentials.member
+        shared = (store, self.secrets, self.table, sharing.leases)
+        context = ControlContext(*shared, calls, self, now)
+        self.exchange = RecordExchange(context, publishes=True)
+        self.exchange.register(member.methods)
+        self.adoption = AdoptionService(context, self.exchange, node=name, owner=name)
+
+    async def adopt(self, origin: str = "", project: str = "default") -> AdoptResult:
+        request = AdoptRequest(app="shop", node=self.member.name, origin=origin, project=project)
+        return await self.adoption.adopt(request, actor="tester", run_id=token_hex(8))
+
+    async def wait_for_network(self) -> None:
+        """Return at once: the member has started."""
+
+    def get_credentials(self) -> SealingCredentials:
+        return self.member.credentials
+
+    def list_peers(self) -> Sequence[Peer]:
+        return self.member.mode.list_peers()
+
+    def is_trusted_with_secrets(self, node_id: str, name: str) -> bool:
+        return False
+
+    async def attach_providers(self, origin_id: str, node_id: str = "", provider_ids: Collection[str] = ()) -> None:
+        """Do nothing: the applications have no instances."""
+
+    async def release_app(self, claim: ControlClaim, *, is_origin: bool) -> None:
+        await self.store.controls.remove_app(claim.app)
+
+
+class Network:
+    """An admin node and an owner, and a way to add more nodes."""
+
+    admin: Node
+    owner: Node
+
+    def __init__(self, members: Members, add: Callable[[RunningMember], Awaitable[Node]]) -> None:
+        self.members, self._add = members, add
+
+    async def add(self, name: str, *, admin: bool = False) -> Node:
+        return await self._add(await self.members.add(name, admin=admin))
+
+    async def lose_controller(self, state: AppState, name: str = "lost") -> None:
+        """Leave the record of a member that is not running with the owner."""
+        await self.owner.table.save(ControlEntry(record=build_record(self.members.network.add_member(name), state)))
+
+
+@pytest.fixture
+async def network(tmp_path: Path) -> AsyncIterator[Network]:
+    async with AsyncExitStack() as stack:
+
+        async def add(member: RunningMember) -> Node:
+            store = await new_store(tmp_path / member.name / "iarnet.db", now)
+            stack.push_async_callback(store.aclose)
+            return Node(member, store, tmp_path)
+
+        created = Network(await stack.enter_async_context(create_members()), add)
+        created.admin, created.owner = await created.add("admin", admin=True), await created.add("owner")
+        yield created
+
+
+def build_state_with_secrets(**secrets: RecordedSecret | None) -> AppState:
+    env = tuple(EnvVar(name=f"SECRET_{index}", secret=name) for index, name in enumerate(secrets))
+    return build_state(env=env).model_copy(update={"secrets": secrets})
+
+
+def test_only_admin_nodes_read_a_state_and_only_under_its_own_claim() -> None:
+    authority = InMemoryNetwork()
+    origin, owner, admin = (authority.add_member(name, admin=name == "admin") for name in ("a", "b", "admin"))
+    record = build_record(origin, state := build_state_with_secrets(token=SECRET))
+
+    assert open_record(admin, record) == state
+    assert b"shop" not in b64decode(record.sealed_state)
+    with pytest.raises(Forbidden):
+        open_record(owner, record)
+    with pytest.raises(Unauthorized):
+        open_record(admin, record.model_copy(update={"claim": build_claim(owner)}))
+
+
+def test_owner_cannot_forge_or_alter_a_record() -> None:
+    authority = InMemoryNetwork()
+    origin, owner = authority.add_member("origin"), authority.add_member("owner")
+    record = build_record(origin, build_state())
+    injected = sign_record(owner, build_claim(origin), build_state(capabilities=("SYS_ADMIN",)))
+    verify_record(owner, record)
+    verify_record(owner, record.omit_state())
+
+    for forged in (
+        injected,
+        record.model_copy(update={"sealed_state": injected.sealed_state}),
+        record.model_copy(update={"claim": injected.claim, "sealed_state": injected.sealed_state}),
+        record.model_copy(update={"signature": "?"}),
+    ):
+        with pytest.raises(Unauthorized):
+            verify_record(owner, forged)
+    for epoch in (0, 2**40):
+        with pytest.raises(Forbidden, match="not an admin node"):
+            verify_record(origin, sign_record(owner, build_claim(origin, owner, epoch=epoch), None))
+
+
+def test_state_of_another_application_is_refused() -> None:
+    authority = InMemoryNetwork()
+    origin, admin = authority.add_member("origin"), authority.add_member("admin", admin=True)
+    state = build_state().model_copy(update={"revision": build_state("bank").revision})
+    with pytest.raises(InvalidInput, match="another application"):
+        open_record(admin, build_record(origin, state))
+
+
+def test_state_can_build_only_its_own_images() -> None:
+    authority = InMemoryNetwork()
+    origin, admin = authority.add_member("origin"), authority.add_member("admin", admin=True)
+    state = build_state(image=None, build=BuildSpec())
+
+    def open_with(image: str) -> AppState:
+        revision = state.revision.model_copy(update={"images": {"web": image}})
+        return open_record(admin, build_record(origin, state.model_copy(update={"revision": revision})))
+
+    assert open_with("iarnet/shop:0123456789abcdef")
+    for image in ("postgres:16", "iarnet/shop-admin:0123456789abcdef"):
+        with pytest.raises(InvalidInput, match="not its own"):
+            open_with(image)
+
+
+def test_state_cannot_claim_a_promoted_image() -> None:
+    authority = InMemoryNetwork()
+    origin, admin = authority.add_member("origin"), authority.add_member("admin", admin=True)
+    state = build_state()
+    claim = {"images": {"web": "iarnet/bank:0123456789abcdef"}, "promotion": Promotion(app="bank", revision=1)}
+    forged = state.model_copy(update={"revision": state.revision.model_copy(update=claim)})
+    with pytest.raises(InvalidInput, match="promoted from another application"):
+        open_record(admin, build_record(origin, forged))
+
+
+def test_origin_cannot_supersede_its_adopter_until_the_application_is_deleted() -> None:
+    authority = InMemoryNetwork()
+    origin, admin = authority.add_member("origin"), authority.add_member("admin", admin=True)
+    adopted = build_claim(origin, admin, epoch=derive_adoption_epoch(7, admin.member.id))
+    later, recreated = build_claim(origin, version=2**50), build_claim(origin, created_at=CREATED_AT + timedelta(1))
+
+    assert adopted.supersedes(later)
+    assert not later.supersedes(adopted)
+    assert not recreated.supersedes(adopted)
+    assert recreated.supersedes(adopted.model_copy(update={"is_deleted": True}))
+    assert derive_adoption_epoch(adopted.epoch + 1000, origin.member.id) > adopted.epoch + 1000
+
+
+async def test_adoption_restores_secrets_names_the_missing_ones_and_can_be_repeated(network: Network) -> None:
+    state = build_state_with_secrets(token=SECRET, gone=None)
+    private = state.app.model_copy(update={"git": GitSource(url="https://example.com/shop", credential="git")})
+    await network.lose_controller(state.model_copy(update={"app": private}))
+    admin = network.admin
+    assert [(each.origin, each.is_adoptable) for each in await admin.adoption.list_apps()] == [("lost", True)]
+
+    result = await admin.adopt()
+
+    assert result.missing_secrets == ("credentials/git", "gone")
+    assert (await admin.secrets.get("token"), await admin.secrets.get_version("token")) == (
+        SECRET.value,
+        SECRET.version,
+    )
+    assert (await admin.store.apps.get("shop")).git.credential is None
+    assert await admin.store.revisions.get("shop", 1) == state.revision
+    assert [each.claim.controller_name for each in network.owner.table.list_entries()] == ["admin"]
+    assert await admin.adopt() == result
+    assert await admin.adoption.list_apps() == []
+
+
+async def adopt_edits(network: Network, directory: Path) -> tuple[AdoptResult, SourceSnapshot, SourceSnapshot]:
+    """Adopt an application that runs one edit and has another, and return the result and both edits."""
+    upstream = repository(directory / "upstream", Dockerfile="FROM scratch\n", page="upstream")
+    store, sources = await new_store(directory / "lost.db", now), GitSourceStore(directory / "lost", allow_file=True)
+    async with aclosing(store):
+        git = GitSource(url=upstream.url)
+        await store.apps.create("shop", git)
+        commits = [await sources.fetch("shop", git, await sources.resolve(git))]
+        for text in ("deployed", "not deployed"):
+            request = CommitRequest({"page": text}, text, "tester", "tester@example.com", CREATED_AT)
+            commits.append(await GitCodeRepository(sources).create_commit(commits[-1], request))
+            await store.revisions.append_edit(commits[-1], commits[-2].commit)
+        _, deployed, newer = commits
+        template = build_state()
+        await store.revisions.save(
+            template.revision.model_copy(update=deployed.model_dump(include={"commit", "tree"}))
+        )
+        app = template.app.model_copy(update={"git": git, "commit": deployed.commit})
+        secrets, member = (
+            EncryptedSecretStore(store.secrets, token_bytes(32)),
+            network.owner.member.credentials.member,
+        )
+        state = await read_app_state(store, secrets, app, member=member, names={}, aliases={})
+    assert state
+    await network.lose_controller(state)
+    upstream.write("page", "newer upstream").commit()
+    return await network.admin.adopt(), deployed, newer
+
+
+def open_sources(node: Node, directory: Path) -> GitSourceStore:
+    return GitSourceStore(directory, allow_file=True, recall=node.store.revisions.find_source_by_tree)
+
+
+async def test_adopter_can_build_and_export_the_deployed_edit(network: Network, tmp_path: Path) -> None:
+    result, deployed, newer = await adopt_edits(network, tmp_path)
+    assert "iarnet code patch shop --at deployed" in result.notes[0]
+    assert f"{newer.commit[:12]} are not recovered" in result.notes[1]
+
+    sources = open_sources(network.admin, tmp_path / "adopter")
+    build = BuildSpec(dockerfile="Dockerfile")
+    request = BuildRequest(app="shop", component="web", tree=deployed.tree, build=build, image="iarnet/shop:edit")
+    # Local builds, builds on peers and builds for clusters all read these inputs.
+    async with open_build_inputs(sources, request) as inputs:
+        with tarfile.open(fileobj=inputs.archive) as archive:
+            page = archive.extractfile("page")
+            assert page
+            assert page.read() == b"deployed"
+    adopted = await network.admin.store.revisions.get_source("shop", deployed.commit)
+    assert adopted
+    assert b"+deployed" in await GitCodeRepository(sources).format_patch(adopted)
+
+
+async def test_adopter_names_the_commit_that_an_edit_needs(network: Network, tmp_path: Path) -> None:
+    _, deployed, _ = await adopt_edits(network, tmp_path)
+    assert deployed.edit
+    shutil.rmtree(tmp_path / "upstream")
+    repository(tmp_path / "upstream", page="rewritten history")
+    with pytest.raises(
+        RefNotFound, match=f"edit {deployed.commit[:12]} needs commit {deployed.edit.base[:12]}"
+    ) as error:
+        await open_sources(network.admin, tmp_path / "adopter").tree("shop", deployed.tree)
+    assert "iarnet deploy shop" in error.value.hint
+
+
+async def test_adopted_edit_gets_the_credential_of_the_next_import(network: Network, tmp_path: Path) -> None:
+    _, deployed, _ = await adopt_edits(network, tmp_path)
+    admin = network.admin
+    sources = GitSourceStore(tmp_path / "adopter", allow_file=True, secrets=admin.secrets)
+    await admin.secrets.put("credentials/git", "a token")
+    activities = SourceActivities(admin.store, sources, admin.secrets, UnavailableImageBuilder(), now)
+    git = deployed.git.model_copy(update={"credential": "git"})
+    await ActivityEnvironment().run(activities.import_source, ImportRequest(app="shop", git=git))
+    assert await admin.store.revisions.get_source("shop", deployed.commit) == deployed.model_copy(update={"git": git})
+
+
+async def test_adoption_is_refused_without_changing_anything(network: Network) -> None:
+    admin, owner = network.admin, network.owner
+    with pytest.raises(NotFound):
+        await admin.adopt()
+    with pytest.raises(Forbidden, match="not an admin node"):
+        await owner.adopt()
+    with pytest.raises(Forbidden, match="not an admin node"):
+        await owner.member.calls.call(admin.member.id, LIST_RECORDS, b"{}")
+
+    await owner.table.save(ControlEntry(record=build_record(owner.member.credentials, build_state())))
+    await network.lose_controller(build_state(capabilities=("SYS_ADMIN",)), "privileged")
+    await network.lose_controller(build_state_with_secrets(token=None), "prying")
+    await network.lose_controller(build_state_with_secrets(token=SECRET), "replacing")
+    await admin.secrets.put("token", "the admin's own")
+    for origin, problem in {
+        "": "Several nodes",
+        "owner": "is running",
+        "privileged": "SYS_ADMIN",
+        "prying": "has a different one",
+        "replacing": "has a different one",
+    }.items():
+        with pytest.raises(Conflict, match=problem):
+            await admin.adopt(origin)
+
+    assert (await admin.store.apps.list(), await admin.store.controls.list()) == ([], [])
+    assert await admin.secrets.get("token") == "the admin's own"
+    await admin.store.apps.create("shop", GitSource(url="https://example.com/other"))
+    with pytest.raises(AlreadyExists, match="already has an application"):
+        await admin.adopt("replacing")
+
+
+async def test_resource_is_adopted_as_an_application_unless_a_resource_has_its_name(network: Network) -> None:
+    admin, state = network.admin, build_state()
+    git = GitSource(url="resource:shop", declaration="components: {}")
+    await network.lose_controller(state.model_copy(update={"app": state.app.model_copy(update={"git": git})}))
+    row = ManagedResource(name="shop", type="postgres", created_at=state.app.created_at)
+    await admin.store.resources.create(row)
+    with pytest.raises(AlreadyExists, match="already has a resource"):
+        await admin.adopt()
+
+    await admin.store.resources.delete("shop")
+    assert "is an ordinary application here" in (await admin.adopt()).notes[0]
+    assert (await admin.store.apps.get("shop")).git == git
+    with pytest.raises(AlreadyExists):
+        await admin.store.resources.create(row)
+
+
+async def test_record_cannot_set_or_name_a_secret_that_the_adopter_may_use_later(network: Network) -> None:
+    names = (INTERNAL_CA_SECRET, "apps/shop-admin/db/password", "credentials/github", "tls/example.org/key")
+    for index, (name, secret) in enumerate(product(names, (SECRET, None))):
+        await network.lose_controller(build_state_with_secrets(**{name: secret}), f"lost-{index}")
+        with pytest.raises(Conflict, match="is reserved"):
+            await network.admin.adopt(f"lost-{index}")
+    assert await network.admin.secrets.names() == []
+
+
+async def test_record_can_name_only_secrets_of_the_project_that_it_joins(network: Network) -> None:
+    admin, name = network.admin, "@projects/red/token"
+    await network.lose_controller(build_state_with_secrets(**{name: SECRET}), "lost")
+    with pytest.raises(Conflict, match="would join the project default"):
+        await admin.adopt("lost")
+    assert await admin.secrets.names() == []
+    await admin.store.projects.create("red")
+    await admin.adopt("lost", "red")
+    assert ((await admin.store.apps.get("shop")).project, await admin.secrets.get(name)) == ("red", SECRET.value)
+
+
+async def test_secrets_of_a_yielded_application_are_kept_from_its_namesake(network: Network) -> None:
+    admin, name = network.admin, "apps/shop/db/password"
+    successor = network.members.network.add_member("successor", admin=True)
+    record = sign_record(successor, build_claim(admin.member.credentials, successor, is_deleted=True), None)
+    await admin.table.save(ControlEntry(record=record, role="yielded", is_origin=True))
+    await admin.secrets.put(name, "the admin's own")
+    for origin, secret in {"prying": None, "replacing": SECRET}.items():
+        await network.lose_controller(build_state_with_secrets(**{name: secret}), origin)
+        with pytest.raises(AlreadyExists, match="has a different one"):
+            await admin.adopt(origin)
+    assert await admin.secrets.get(name) == "the admin's own"
+
+
+async def test_owner_refuses_the_claim_of_a_member_that_is_no_admin(network: Network) -> None:
+    usurper, origin = network.owner.member, network.members.network.add_member("lost")
+    record = sign_record(usurper.credentials, build_claim(origin, usurper.credentials), None)
+    with pytest.raises(Forbidden, match="not an admin node"):
+        await usurper.calls.call(network.admin.member.id, EXCHANGE_RECORD, record.model_dump_json().encode())
+    assert network.admin.table.list_entries() == []
+
+
+async def test_simultaneous_adoptions_converge(network: Network) -> None:
+    admins = [network.admin, await network.add("rival", admin=True)]
+    await network.lose_controller(build_state())
+
+    results = await asyncio.gather(*(admin.adopt() for admin in admins), return_exceptions=True)
+
+    assert all(isinstance(result, AdoptResult | StaleEpoch | Conflict) for result in results)
+    nodes = (*admins, network.owner)
+    await wait_until(lambda: len({e.claim.controller_id for n in nodes for e in n.table.list_entries()}) == 1)
+    (entry,) = network.owner.table.list_entries()
+    winner, loser = sorted(admins, key=lambda admin: admin.member.id != entry.claim.controller_id)
+    assert await winner.store.apps.get("shop")
+    assert await loser.store.apps.list() == []
+
+
+async def test_returning_origin_yields_and_gets_the_name_back_after_the_deletion(network: Network) -> None:
+    origin, state = await network.add("origin"), build_state()
+    record = build_record(origin.member.credentials, state)
+    await network.owner.table.save(ControlEntry(record=record))
+    await origin.table.save(ControlEntry(record=record, role="controller", is_origin=True))
+    await origin.store.apps.create("shop", state.app.git)
+    await origin.member.stop()
+    await wait_until(lambda: any(peer.status == "dead" for peer in network.admin.list_peers()))
+    await network.admin.adopt()
+    exchange = asyncio.create_task(network.admin.exchange.run())
+
+    await origin.member.start()
+
+    await wait_until(lambda: origin.table.list_entries()[0].role == "yielded" and not origin.table.yielding)
+    with pytest.raises(NotFound, match="adopted by node admin"):
+        await origin.store.apps.get("shop")
+    with pytest.raises(AlreadyExists, match="adopted by node admin"):
+        await origin.store.apps.create("shop", state.app.git)
+    await network.admin.store.apps.delete("shop")
+    await wait_until(lambda: origin.table.list_entries()[0].claim.is_deleted)
+    assert await origin.store.apps.create("shop", state.app.git)
+    exchange.cancel()
+    await asyncio.wait([exchange])
