@@ -1,4 +1,4 @@
-"""`python -m tools.bench [BENCHMARK ...] [--scale S]`: run benchmarks and print their results. See tools/bench/README.md."""
+"""`python -m tools.bench [BENCHMARK ...] [--scale S]`: run benchmarks and print their results. See README.md."""
 
 import argparse
 import asyncio

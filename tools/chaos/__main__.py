@@ -1,4 +1,4 @@
-"""`python -m tools.chaos [FAULTS] [--scenario NAME] [--seed N]`: inject faults during deployments and report the damage.
+"""`python -m tools.chaos [FAULTS] [--scenario NAME] [--seed N]`: inject faults during deployments.
 
 The default scenario is `kills`. It runs three fifths of the faults against the `memory` provider, whose instances
 cost nothing, and the rest against a Docker engine, concurrently. The exit status is 1 if any change was lost or

@@ -1,4 +1,7 @@
-"""The gateway of a peer's provider, as the controller uses it. The owner's side is `iarnet.federation.sharing.traffic`."""
+"""The gateway of a peer's provider, as the controller uses it.
+
+The owner's side is `iarnet.federation.sharing.traffic`.
+"""
 
 import asyncio
 from collections.abc import Awaitable, Callable, Collection
