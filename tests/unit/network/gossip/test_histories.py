@@ -26,7 +26,7 @@ def test_honest_nodes_converge_and_accept_no_forgery(first: int) -> None:
 @pytest.mark.slow
 def test_history_is_the_same_in_every_process() -> None:
     script = (
-        "from chaos.gossip.history import History; history = History(3); history.run();"
+        "from tools.chaos.gossip.history import History; history = History(3); history.run();"
         "print([host.sent_bytes for host in history.world.hosts])"
     )
     root = Path(__file__).parents[4]
