@@ -20,6 +20,8 @@ T = TypeVar("T")
 _FOREIGN_KEY_VIOLATION = "23503"
 _OUTAGE_SQLSTATE_CLASSES = {"08", "28", "3D", "53", "57", "58"}
 """SQLSTATE classes: connection, authorization, unknown database, resources, shutdown and system error."""
+_TRANSIENT_SQLSTATES = {"25006", "40P01", "55P03"}
+"""read_only_sql_transaction (as during a failover), deadlock_detected and lock_not_available."""
 _SQLITE_CORRUPTION_ERRORS = {"SQLITE_NOTADB", "SQLITE_CORRUPT"}
 
 
@@ -47,6 +49,16 @@ class Database(Protocol):
     def watch_changes(self) -> AsyncGenerator[ChangeBatch, None]:
         """Yield None once the watch is established, then the subjects of the writes that any process commits."""
         ...
+
+    async def try_lock(self, name: str) -> bool:
+        """Take or keep a lock among the database's processes, and return whether this one holds it.
+
+        A process loses its locks when it exits, is disconnected, or has not called this for a while.
+        """
+        ...
+
+    async def unlock(self, name: str) -> None:
+        """Release a lock if this process holds it. Never raises `StoreUnavailable`."""
 
     async def aclose(self) -> None:
         """Close all connections."""
@@ -86,6 +98,7 @@ def _is_outage(error: DBAPIError) -> bool:
     code = (get_sqlstate(error) or "")[:2]
     return (
         error.connection_invalidated
+        or get_sqlstate(error) in _TRANSIENT_SQLSTATES
         or code in _OUTAGE_SQLSTATE_CLASSES
         or getattr(error.orig, "sqlite_errorname", "") in _SQLITE_CORRUPTION_ERRORS
     )
@@ -96,5 +109,5 @@ def _unavailable_error(url: URL, error: Exception) -> StoreUnavailable:
     return StoreUnavailable(
         f"The database is unavailable: {cause}",
         where=format_database_url(url),
-        hint="Check that it is running, that its disk is not full, and that no other process holds a lock.",
+        hint="Check that it accepts writes, that its disk is not full, and that no other process holds a lock.",
     )

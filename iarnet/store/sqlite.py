@@ -5,6 +5,7 @@ import sqlite3
 import time
 from collections.abc import AsyncGenerator, Callable
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from functools import partial
 from typing import Any, TypeVar
 
@@ -18,7 +19,8 @@ from iarnet.store.tables import change_log
 T = TypeVar("T")
 
 _READER_THREADS = 4
-_WATCH_INTERVAL_S = 0.05
+_BATCH_INTERVAL_S = 0.05
+_POLL_INTERVAL_S = 5.0
 _CHANGES_AFTER = select(change_log).where(change_log.c.id > bindparam("after")).order_by(change_log.c.id)
 
 
@@ -41,6 +43,7 @@ class SqliteDatabase:
         event.listen(self._engine, "connect", self._prepare)
         self._writer = ThreadPoolExecutor(1, thread_name_prefix="store-writer")
         self._readers = ThreadPoolExecutor(_READER_THREADS, thread_name_prefix="store-reader")
+        self._watchers: set[Callable[[], object]] = set()
 
     async def read(self, work: Callable[[Connection], T]) -> T:
         """Run `work` on a reader thread, against a single snapshot."""
@@ -59,7 +62,11 @@ class SqliteDatabase:
             with translate_database_errors(self._url), self._engine.begin() as connection:
                 # A deferred transaction fails if it meets another writer on its first write; an immediate one waits.
                 connection.exec_driver_sql("BEGIN IMMEDIATE")
-                return work(connection)
+                result = work(connection)
+            for wake in tuple(self._watchers):
+                with suppress(RuntimeError):  # its event loop is closed
+                    wake()
+            return result
 
         return await asyncio.get_running_loop().run_in_executor(self._writer, transaction)
 
@@ -68,14 +75,30 @@ class SqliteDatabase:
         return await self.write(work)
 
     async def watch_changes(self) -> AsyncGenerator[ChangeBatch, None]:
-        """Poll `change_log`, because SQLite cannot notify another process."""
-        after = await self.read(lambda connection: connection.scalar(select(func.max(change_log.c.id)))) or 0
-        yield None
-        while True:
-            await asyncio.sleep(_WATCH_INTERVAL_S)
-            after, batch = await self.read(partial(_read_changes, after=after))
-            if batch != frozenset():
-                yield batch
+        """Read `change_log` after this process's writes, and poll it for the rare writes of others."""
+        written = asyncio.Event()
+        self._watchers.add(wake := partial(asyncio.get_running_loop().call_soon_threadsafe, written.set))
+        try:
+            after = await self.read(lambda connection: connection.scalar(select(func.max(change_log.c.id)))) or 0
+            yield None
+            while True:
+                with suppress(TimeoutError):
+                    async with asyncio.timeout(_POLL_INTERVAL_S):
+                        await written.wait()
+                await asyncio.sleep(_BATCH_INTERVAL_S)
+                written.clear()
+                after, batch = await self.read(partial(_read_changes, after=after))
+                if batch != frozenset():
+                    yield batch
+        finally:
+            self._watchers.remove(wake)
+
+    async def try_lock(self, name: str) -> bool:
+        """Return True: nodes do not share a SQLite file."""
+        return True
+
+    async def unlock(self, name: str) -> None:
+        """Do nothing."""
 
     async def aclose(self) -> None:
         """Wait for pending transactions and close the connections."""

@@ -39,8 +39,11 @@ SHOP = {("app", "shop")}
 
 
 @pytest.fixture
-async def watch(store: SqlStore, url: str, clock: ManualClock) -> AsyncIterator[Watch]:
+async def watch(
+    store: SqlStore, url: str, clock: ManualClock, monkeypatch: pytest.MonkeyPatch
+) -> AsyncIterator[Watch]:
     """Watch through other connections than those of `store`, as another replica does."""
+    monkeypatch.setattr("iarnet.store.sqlite._POLL_INTERVAL_S", 0)
     replica = await open_store(url, clock)
     async with aclosing(replica.watch_changes()) as batches:
         assert await anext(batches) is None
