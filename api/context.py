@@ -36,6 +36,7 @@ from iarnet.monitoring.node_log.log_buffer import LogBuffer
 from iarnet.network.base import NetworkControl
 from iarnet.providers.base import ImageCatalog, Providers
 from iarnet.providers.registries.client import RegistryClient
+from iarnet.runtime.controllers import ControllerRunner
 from iarnet.secrets.base import SecretStore
 from iarnet.sources.base import CodeRepository
 from iarnet.store.base import Store
@@ -59,7 +60,6 @@ class ApiContext:
         analyze: Analyzes a repository with the given application variables, without importing it.
         analyze_manifest: None if the node uses an external analyzer.
         list_refs: Lists the branches and tags of a repository, without importing it.
-        on_delivery: Called when a webhook has been stored, so that this process dispatches it at once.
         code: Reads and edits source code.
         images: Knows the architectures of images, which a simulated migration needs.
         network: None in a process that serves only the API.
@@ -104,7 +104,6 @@ class ApiContext:
     analyze: Callable[[GitSource, Mapping[str, str]], Awaitable[Analysis]]
     analyze_manifest: ManifestAnalyzer | None = None
     list_refs: Callable[[GitSource], Awaitable[RemoteRefs]] | None = None
-    on_delivery: Callable[[], None] = lambda: None
     code: CodeRepository | None = None
     images: ImageCatalog | None = None
     resource_catalog: ResourceCatalog = field(default_factory=ResourceCatalog)
@@ -133,6 +132,7 @@ class ApiContext:
     configured_policy: PolicyName = "default"
     auth: AuthSettings = field(default_factory=AuthSettings)
     host: HostMonitor = field(default_factory=HostMonitor)
+    controllers: ControllerRunner = field(default_factory=ControllerRunner)
     log: LogBuffer = field(default_factory=LogBuffer)
     rate_limiter: RateLimiter = field(default_factory=RateLimiter)
     port_checker: PublishedPortChecker = field(default_factory=PublishedPortChecker)

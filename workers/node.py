@@ -72,7 +72,7 @@ from iarnet.monitoring.node_log import logging
 from iarnet.monitoring.node_log.log_buffer import LogBuffer
 from iarnet.monitoring.provider_monitor import ProviderMonitor
 from iarnet.monitoring.registry import ProviderMonitorRegistry
-from iarnet.monitoring.usage_recorder import run_traffic_recorder
+from iarnet.monitoring.usage_recorder import create_traffic_recorder
 from iarnet.network.base import PeerMethods
 from iarnet.network.calls import NodePeerCalls
 from iarnet.network.loopback import LoopbackCalls
@@ -85,6 +85,7 @@ from iarnet.providers.registries.credentials import RegistryCredentials
 from iarnet.providers.registry import ProviderRegistry
 from iarnet.runtime import fault_injection
 from iarnet.runtime.address_file import publish_address
+from iarnet.runtime.controllers import ControllerRunner
 from iarnet.runtime.local_health import NodeEventLoop
 from iarnet.runtime.ssrf_guard import HostAllowlist
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, load_or_create_encryption_key
@@ -94,9 +95,8 @@ from iarnet.store.factory import open_store
 from iarnet.store.placement_context import PlacementContexts
 from iarnet.store.sql import SqlStore
 from iarnet.traffic.firewall.controller import FirewallController
-from iarnet.traffic.gateway.composite import CompositeGateway
+from iarnet.traffic.gateway.composite import CompositeGateway, create_refresh_controller
 from iarnet.traffic.gateway.mesh import GatewayMesh
-from iarnet.traffic.gateway.refresh_loop import run_gateway_refresh_loop
 from workers import pools
 from workers.pools import ActivityGroups
 from workers.process import data_directory, node_mode, roles
@@ -105,17 +105,17 @@ from workers.process.grpc_server import GrpcServers, LateApiContext, run_grpc_se
 from workers.process.node_mode import NodeEnvironment
 from workers.process.roles import ProcessRole
 from workers.recovery.missing_workflows import (
+    create_gossip_controller,
     ensure_gossip,
-    run_gossip_restart_loop,
     start_missing_workflows,
 )
 from workers.recovery.stale_activities import StaleActivityRecovery, new_worker_identity
 from workers.temporal import client, log_forwarding, replay, versioning
 from workers.temporal.adaptive_timeouts import AdaptiveTimeoutInterceptor
 from workers.temporal.database import check_database
-from workers.temporal.version_unpinning import run_version_unpin_loop
+from workers.temporal.version_unpinning import create_unpinning_controller
 from workers.wiring import analysis
-from workers.wiring.alerts import run_alerts
+from workers.wiring.alerts import create_alert_controllers
 from workers.wiring.backups import NodeBackups
 from workers.wiring.builds import create_builder_pool, register_build_methods
 from workers.wiring.certificate_issuers import CertificateIssuers
@@ -127,7 +127,7 @@ from workers.wiring.local_cluster import ApiProviders, LocalCluster
 from workers.wiring.peer_providers import PeerProviderSupervisor
 from workers.wiring.previews import create_preview_controller
 from workers.wiring.providers import ProviderSupervisor
-from workers.wiring.providers_readonly import sync_provider_clients
+from workers.wiring.providers_readonly import create_client_controller
 from workers.wiring.push import NodePushes
 from workers.wiring.quotas import create_reclaimer
 from workers.wiring.registries import create_registry_client
@@ -136,7 +136,7 @@ from workers.wiring.remote_gateways import RemoteGateways, get_gateway_image
 from workers.wiring.services import open_service_registry
 from workers.wiring.sharing import NodeSharing
 from workers.wiring.tasks import NodeTasks
-from workers.wiring.volumes import run_volume_janitor
+from workers.wiring.volumes import create_volume_janitor
 
 if TYPE_CHECKING:
     from workers.wiring.network import NetworkService
@@ -186,6 +186,7 @@ class NodeAdapters:
     volume_helpers: VolumeHelpers
     pruner: Pruner
     log: LogBuffer
+    runner: ControllerRunner
 
     @property
     def volume_mover(self) -> VolumeMover:
@@ -230,36 +231,38 @@ async def run_node(
         recovery = StaleActivityRecovery(connected.client)
         watches: Sequence[WorkflowExecution] = ()
         if role == "api":
-            provider_sync = sync_provider_clients(
+            provider_sync = create_client_controller(
                 adapters.providers, adapters.store, supervisor.docker_urls, supervisor.local_cluster
             )
-            stack.callback(asyncio.create_task(provider_sync).cancel)
+            await stack.enter_async_context(adapters.runner.run(provider_sync))
         else:
             watches = await _start_workers(
                 stack, settings, role, adapters, supervisor, tasks, connected.client, recovery, extra_providers
             )
         pushes = _create_pushes(adapters, connected.client)
         if role != "api":
-            await stack.enter_async_context(run_in_background(pushes.run(), "deploy on push"))
+            await stack.enter_async_context(adapters.runner.run(*pushes.controllers))
         token = data_directory.read_or_create_token(settings.token_file)
         url = ""
         if role != "worker":
             api = LateApiContext()
             network = await _start_grpc_services(stack, settings, role, adapters, token, api)
             if network:
-                await stack.enter_async_context(run_in_background(tasks.groups.run(), "groups"))
+                await stack.enter_async_context(adapters.runner.run(*tasks.groups.controllers))
             resources = ResourceMonitor(adapters.store, adapters.secrets, adapters.resource_catalog, utc_now)
             await resources.apply_configuration(settings.node_name, settings.resources.urls)
-            checks = resources.run(settings.resources.check_interval_s)
-            await stack.enter_async_context(run_in_background(checks, "resource monitor"))
+            checks = resources.create_controller(settings.resources.check_interval_s)
+            await stack.enter_async_context(adapters.runner.run(checks))
             await supervisor.wait_for_host_providers()
             services = _create_api_context(settings, adapters, supervisor, tasks, connected, token, network)
-            registry = await stack.enter_async_context(open_service_registry(settings, adapters.store, utc_now))
-            services = api.context = replace(services, on_delivery=pushes.dispatcher.wake, service_registry=registry)
+            registry = await stack.enter_async_context(
+                open_service_registry(settings, adapters.store, adapters.runner, utc_now)
+            )
+            services = api.context = replace(services, service_registry=registry)
             url = await stack.enter_async_context(run_api_server(settings, services))
             stack.enter_context(publish_address(settings.address_file, url))
-            host_history = services.host.run(adapters.store, settings.node_name, utc_now)
-            await stack.enter_async_context(run_in_background(host_history, "host history"))
+            host_history = services.host.create_controller(adapters.store, settings.node_name, utc_now)
+            await stack.enter_async_context(adapters.runner.run(host_history))
         # Health watches are recovered last: there are many, and they are rarely busy.
         stack.callback(asyncio.create_task(recovery.recover_slowly(watches)).cancel)
         log.info("ready", role=role, url=url, node=settings.node_name)
@@ -292,13 +295,12 @@ async def _start_grpc_services(
     adapters.mesh.node_id = service.membership.node_id
     adapters.mesh.is_revoked = service.membership.is_revoked
     adapters.relays.network = service
-    stack.push_async_callback(adapters.relays.aclose)
-    await stack.enter_async_context(run_in_background(adapters.relays.run(), "relays"))
+    await stack.enter_async_context(adapters.runner.run(adapters.relays.controller))
     service.on_membership_change = adapters.peer_providers.refresh
-    following = adapters.peer_providers.follow_peers(service.membership.is_trusted_with_secrets)
-    await stack.enter_async_context(run_in_background(following, "providers of peers"))
-    await stack.enter_async_context(run_in_background(adapters.control.exchange.run(), "control records"))
-    await stack.enter_async_context(run_in_background(records.run(service.membership.node_id), "usage records"))
+    following = adapters.peer_providers.create_controller(service.membership.is_trusted_with_secrets)
+    await stack.enter_async_context(adapters.runner.run(following))
+    await stack.enter_async_context(adapters.runner.run(adapters.control.exchange.controller))
+    await stack.enter_async_context(adapters.runner.run(records.create_controller(service.membership.node_id)))
     return service
 
 
@@ -362,7 +364,7 @@ async def _start_workers(
     adapters.firewall.enable_tunnels(watch_activities.start_change)
     for provider in extra_providers:
         await supervisor.attach_existing(provider)
-    await stack.enter_async_context(supervisor.supervise())
+    await stack.enter_async_context(supervisor.supervise(adapters.runner))
     if role == "node":
         await stack.enter_async_context(adapters.peer_providers.supervise(client))
     backups = _create_backups(settings, adapters, client)
@@ -372,41 +374,45 @@ async def _start_workers(
     await stack.enter_async_context(pools.run_workers(pool))
     if build:
         await versioning.set_current_worker_version(client, build)
-        stack.callback(asyncio.create_task(run_version_unpin_loop(client)).cancel)
-    await stack.enter_async_context(run_in_background(adapters.mesh.run(), "gateway mesh"))
-    await stack.enter_async_context(run_in_background(adapters.firewall.run(), "firewall controller"))
-    traffic = run_traffic_recorder(
+        await stack.enter_async_context(adapters.runner.run(create_unpinning_controller(client)))
+    await stack.enter_async_context(adapters.runner.run(adapters.mesh.controller))
+    await stack.enter_async_context(adapters.runner.run(adapters.firewall.controller))
+    traffic = create_traffic_recorder(
         _create_composite_gateway(settings, adapters), adapters.store, settings.node_name, utc_now
     )
-    await stack.enter_async_context(run_in_background(traffic, "traffic history"))
+    await stack.enter_async_context(adapters.runner.run(traffic))
     availability = AvailabilityRecorder(adapters.store, adapters.gateways.all, utc_now)
-    await stack.enter_async_context(run_in_background(availability.run(), "availability"))
+    await stack.enter_async_context(adapters.runner.run(*availability.controllers))
     if settings.logs.interval_s:
-        copying = _create_log_collector(settings, adapters).run(adapters.providers, settings.logs.interval_s)
-        await stack.enter_async_context(run_in_background(copying, "log retention"))
+        copying = _create_log_collector(settings, adapters).create_controller(
+            adapters.providers, settings.logs.interval_s
+        )
+        await stack.enter_async_context(adapters.runner.run(copying))
     if settings.shares_store and settings.gateway.enabled:
-        stack.callback(
-            asyncio.create_task(run_gateway_refresh_loop(_create_composite_gateway(settings, adapters))).cancel
+        await stack.enter_async_context(
+            adapters.runner.run(create_refresh_controller(_create_composite_gateway(settings, adapters)))
         )
     if role == "node":
-        stack.callback(asyncio.create_task(run_gossip_restart_loop(client, settings.node_name)).cancel)
+        await stack.enter_async_context(adapters.runner.run(create_gossip_controller(client, settings.node_name)))
     watches = await _recover(settings, role, adapters.store, watch_activities, client, recovery)
     await adapters.sharing.leases.recover()
-    await stack.enter_async_context(run_in_background(tasks.run(), "tasks"))
-    janitor = run_volume_janitor(adapters.volume_helpers, adapters.volume_mover, client, settings.node_name)
-    await stack.enter_async_context(run_in_background(janitor, "volume janitor"))
-    await stack.enter_async_context(run_in_background(backups.run(), "backups"))
+    await stack.enter_async_context(adapters.runner.run(*tasks.controllers))
+    janitor = create_volume_janitor(adapters.volume_helpers, adapters.volume_mover, client, settings.node_name)
+    await stack.enter_async_context(adapters.runner.run(janitor))
+    await stack.enter_async_context(adapters.runner.run(*backups.controllers))
     autoscaling = AutoscalingController(adapters.store, watch_activities.start_change, utc_now)
-    await stack.enter_async_context(run_in_background(autoscaling.run(), "autoscaling"))
-    alerts = run_alerts(settings, adapters.store, adapters.secrets, adapters.owner, utc_now)
-    await stack.enter_async_context(run_in_background(alerts, "alerts"))
+    await stack.enter_async_context(adapters.runner.run(autoscaling.controller))
+    alerts = create_alert_controllers(
+        settings, adapters.store, adapters.secrets, adapters.runner, adapters.owner, utc_now
+    )
+    await stack.enter_async_context(adapters.runner.run(*alerts))
     if settings.retention.automatic:
         pruning = run_retention_janitor(adapters.pruner, adapters.store, settings.retention.images)
         await stack.enter_async_context(run_in_background(pruning, "retention"))
     reclaimer = create_reclaimer(adapters.store, watch_activities, client, settings.node_name, utc_now)
-    await stack.enter_async_context(run_in_background(reclaimer.run(), "quotas"))
+    await stack.enter_async_context(adapters.runner.run(reclaimer.controller))
     previews = create_preview_controller(adapters.store, adapters.providers, client, settings.node_name, utc_now)
-    await stack.enter_async_context(run_in_background(previews.run(), "previews"))
+    await stack.enter_async_context(adapters.runner.run(previews.controller))
     return watches
 
 
@@ -463,7 +469,8 @@ async def _create_adapters(stack: AsyncExitStack, settings: Settings, environmen
     secrets_key = load_or_create_encryption_key(settings.secrets.key_file)
     audit = AuditLog(store.audit, utc_now, secrets_key=secrets_key, token=token)
     stack.push_async_callback(audit.aclose)
-    await stack.enter_async_context(run_in_background(audit.run(), "audit log"))
+    runner = ControllerRunner(store)
+    await stack.enter_async_context(runner.run(audit.controller))
     peer_calls, peer_methods = NodePeerCalls(), PeerMethods()
     provider_calls = LoopbackCalls(peer_calls, peer_methods)
     sources = analysis.create_source_store(
@@ -580,6 +587,7 @@ async def _create_adapters(stack: AsyncExitStack, settings: Settings, environmen
             clock=utc_now,
         ),
         log_buffer,
+        runner,
     )
 
 
@@ -935,6 +943,7 @@ def _create_api_context(
         configured_policy=settings.scheduler.policy,
         host=HostMonitor(settings.resources, settings.data_dir),
         log=adapters.log,
+        controllers=adapters.runner,
         auth=settings.auth,
         check_temporal_database=None if settings.temporal.address else partial(check_database, settings.data_dir),
     )

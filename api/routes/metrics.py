@@ -44,7 +44,8 @@ async def get_metrics(
     with suppress(StoreUnavailable):  # traffic continues without the store, and must stay observable
         stored = await _render_stored_metrics(context, principal, projects)
     host = node_metrics.build_host_families(await context.host.get_usage(context.clock))
-    node = node_metrics.render_families([*host, node_metrics.build_store_family(up=bool(stored))])
+    controllers = node_metrics.build_controller_families(context.controllers.list_statuses())
+    node = node_metrics.render_families([*host, *controllers, node_metrics.build_store_family(up=bool(stored))])
     return PlainTextResponse(node + stored + text, media_type=METRICS_CONTENT_TYPE)
 
 

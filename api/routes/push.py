@@ -176,7 +176,6 @@ async def receive_webhook(app: AppName, request: Request, context: ContextDep) -
         await _record_rejection(context, app, host, error.message)
         raise
     stored = await context.store.pushes.add_delivery(delivery)
-    context.on_delivery()
     return DeliveryReceipt(id=stored.id, status=stored.status, is_duplicate=stored.duplicates > 0)
 
 

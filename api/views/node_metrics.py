@@ -23,6 +23,7 @@ from iarnet.models.network import Peer, PeerStatus
 from iarnet.models.provider import ProviderState
 from iarnet.models.resources import Resources
 from iarnet.models.task import Task, TaskKind
+from iarnet.runtime.controllers import ControllerStatus
 from iarnet.scheduling.placement.capacity import free_resources
 
 _Sample = tuple[Sequence[str], float]
@@ -43,6 +44,13 @@ def render_families(families: Iterable[Metric]) -> str:
 def build_store_family(*, up: bool) -> Metric:
     """Return the metric that tells whether a scrape includes the metrics from the store."""
     return _gauge("store_up", "Whether the store responded to this scrape.", (), [((), up)])
+
+
+def build_controller_families(statuses: Sequence[ControllerStatus]) -> Iterator[Metric]:
+    """Yield the metrics of this process's background work."""
+    failing, errors = (((s.name,), s.is_failing) for s in statuses), (((s.name,), s.errors) for s in statuses)
+    yield _gauge("controller_failing", "Whether a controller keeps failing.", ("controller",), failing)
+    yield _counter("controller_errors", "Failed passes of a controller.", ("controller",), errors)
 
 
 def build_app_families(apps: Sequence[AppView], records: Iterable[InstanceRecord]) -> Iterator[Metric]:

@@ -48,6 +48,7 @@ Metric = Literal[
     "host_memory_percent",
     "peer_down",
     "provider_down",
+    "controller_failing",
 ]
 
 
@@ -65,6 +66,7 @@ METRIC_DEFINITIONS: dict[Metric, MetricDefinition] = dict.fromkeys(get_args(Metr
     "disk_percent": MetricDefinition("node", 100),
     "host_cpu_percent": MetricDefinition("node", 100),
     "host_memory_percent": MetricDefinition("node", 100),
+    "controller_failing": MetricDefinition("node", 1),
     "peer_down": MetricDefinition("node", 1),
     "provider_down": MetricDefinition("node", 1),
 }

@@ -2,10 +2,9 @@
 
 import asyncio
 from collections import Counter, defaultdict
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Callable, Mapping
 from datetime import datetime, timedelta
-
-import structlog
+from functools import partial
 
 from iarnet.errors import IarnetError
 from iarnet.models.app import App, Revision
@@ -13,7 +12,7 @@ from iarnet.models.availability import ObservedState, RequestCounts
 from iarnet.models.instance import Instance
 from iarnet.models.traffic import Endpoint
 from iarnet.monitoring.availability import assess_availability
-from iarnet.runtime.local_health import sleep_real_time
+from iarnet.runtime.controllers import Controller
 from iarnet.store.base import Clock, Store
 from iarnet.traffic.gateway.base import Gateway
 
@@ -27,8 +26,6 @@ _MAX_INCREASE = 10**10
 
 _Counters = dict[tuple[str, str], RequestCounts]
 """A gateway's counters by application and component."""
-
-log = structlog.get_logger()
 
 
 class AvailabilityRecorder:
@@ -49,10 +46,13 @@ class AvailabilityRecorder:
         self._revisions: dict[tuple[str, datetime, int], Revision] = {}
         self._counters: dict[str, _Counters] = {}
 
-    async def run(self) -> None:
-        """Record until cancelled."""
-        await asyncio.gather(
-            _repeat(self.record_states, _STATE_INTERVAL_S), _repeat(self.record_requests, _REQUEST_INTERVAL_S)
+    @property
+    def controllers(self) -> tuple[Controller, ...]:
+        """The controllers that take the samples."""
+        create = partial(Controller, starts_at_once=True, keeps_real_time=True)
+        return (
+            create("availability", self.record_states, scope="store", interval_s=_STATE_INTERVAL_S),
+            create("request-counts", self.record_requests, scope="process", interval_s=_REQUEST_INTERVAL_S),
         )
 
     async def record_states(self) -> None:
@@ -124,17 +124,6 @@ class AvailabilityRecorder:
             if revision := known.get(key) or await self._store.revisions.get(app.name, app.revision):
                 self._revisions[key] = revision
         return {name: revision for (name, _, _), revision in self._revisions.items()}
-
-
-async def _repeat(record: Callable[[], Awaitable[None]], interval_s: float) -> None:
-    while True:
-        try:
-            await record()
-        except IarnetError as error:  # the report shows the gap, and the outage is reported where it has an effect
-            log.debug("availability not recorded", problem=error.message)
-        except Exception:
-            log.exception("availability not recorded")
-        await sleep_real_time(interval_s)
 
 
 async def _read_counters(gateway: Gateway) -> _Counters:

@@ -2,25 +2,21 @@
 
 import asyncio
 import time
-from contextlib import suppress
 from dataclasses import dataclass
 from datetime import datetime
 from pathlib import Path
 
 import psutil
-import structlog
 
 from iarnet.config.host import HostMonitorSettings
-from iarnet.errors import StoreUnavailable
 from iarnet.models.host import CpuUsage, HostDisk, HostInfo, HostUsage, NetworkUsage, Throughput
 from iarnet.monitoring import host_readings as readings
 from iarnet.monitoring.host_readings import CpuCounters, TrafficCounters
+from iarnet.runtime.controllers import Controller
 from iarnet.store.base import Clock, Store
 
 # Long enough for the kernel's CPU counters, which advance 100 times per second.
 _FIRST_INTERVAL_S = 0.25
-
-log = structlog.get_logger()
 
 
 @dataclass(frozen=True)
@@ -50,25 +46,25 @@ class HostMonitor:
         return self._info[1]
 
     async def get_usage(self, clock: Clock) -> HostUsage:
-        """Return the latest measurement. Take one if there is none, or if `run` is held up by the store."""
+        """Return the latest measurement. Take one if there is none, or if the controller is held up by the store."""
         async with self._lock:
             if self._latest and time.monotonic() - self._latest[0].time_s < 2 * self._settings.interval_s:
                 return self._latest[1]
             return await self._measure(clock)
 
-    async def run(self, store: Store, node: str, clock: Clock) -> None:
-        """Measure at intervals and add each measurement to the node's history, until cancelled."""
+    def create_controller(self, store: Store, node: str, clock: Clock) -> Controller:
+        """Return the controller that adds measurements to the node's history."""
         settings = self._settings
-        while settings.cpu or settings.memory or settings.disk or settings.network:
-            # The history shows a gap, and the failure is reported where it has an effect.
-            with suppress(StoreUnavailable):
-                try:
-                    async with self._lock:
-                        usage = await self._measure(clock)
-                    await store.usage.record_host(node, usage)
-                except (OSError, psutil.Error) as error:
-                    log.warning("host measurement failed", problem=str(error))
-            await asyncio.sleep(settings.interval_s)
+
+        async def record() -> None:
+            if settings.cpu or settings.memory or settings.disk or settings.network:
+                async with self._lock:
+                    usage = await self._measure(clock)
+                await store.usage.record_host(node, usage)
+
+        return Controller(
+            "host-history", record, scope="process", interval_s=settings.interval_s, starts_at_once=True
+        )
 
     async def _measure(self, clock: Clock) -> HostUsage:
         if self._latest:

@@ -6,6 +6,7 @@ from collections import deque
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
 from datetime import datetime, timedelta
+from functools import partial
 
 import structlog
 
@@ -13,6 +14,7 @@ from iarnet.errors import IarnetError, ProviderUnavailable, StoreUnavailable
 from iarnet.models.app_log import LogSource, RetainedLine
 from iarnet.models.instance import Instance, LogQuery
 from iarnet.providers.base import Provider, Providers
+from iarnet.runtime.controllers import Controller, KeyedPass
 from iarnet.store.base import Store
 
 MAX_COPIED_LINES = 10_000
@@ -46,20 +48,14 @@ class AppLogCollector:
         self._max_bytes = max_bytes
         self._followed = 0
 
-    async def run(self, providers: Providers, interval_s: float) -> None:
-        """Copy new lines at intervals until cancelled. A slow provider does not delay the others."""
-        passes: dict[str, asyncio.Task[None]] = {}
-        try:
-            while True:
-                await asyncio.sleep(interval_s)
-                passes = {id: task for id, task in passes.items() if not task.done()}
-                for provider in providers.all():
-                    if provider.info.id not in passes:
-                        passes[provider.info.id] = asyncio.create_task(self._run_pass(provider, interval_s))
-        finally:
-            for task in passes.values():
-                task.cancel()
-            await asyncio.gather(*passes.values(), return_exceptions=True)
+    def create_controller(self, providers: Providers, interval_s: float) -> Controller:
+        """Return the controller that copies new lines. A slow provider does not delay the others."""
+
+        async def list_passes() -> dict[str, KeyedPass]:
+            hosts = (each for each in providers.all() if each.info.runs_containers)
+            return {each.info.id: partial(self._run_pass, each, interval_s) for each in hosts}
+
+        return Controller("log-retention", list_passes, scope="process", interval_s=interval_s)
 
     async def copy_new_lines(self, provider: Provider, instance: Instance) -> None:
         """Store the lines that an instance has written since its last stored one. Raises the provider's errors."""
@@ -99,20 +95,16 @@ class AppLogCollector:
         write = self._store.app_logs.append(source, buffer.list_lines(), self._max_bytes)
         await _attempt(write, instance, _FINAL_COPY_TIMEOUT_S)
 
-    async def _run_pass(self, provider: Provider, interval_s: float) -> None:
+    async def _run_pass(self, provider: Provider, interval_s: float) -> float:
         began = time.monotonic()
-        try:
-            instances = await self._store.instances.list(provider_id=provider.info.id)
-        except StoreUnavailable:
-            return
-        for instance in instances:
+        for instance in await self._store.instances.list(provider_id=provider.info.id):
             if instance.id and instance.state in ("running", "exited"):
                 error = await _attempt(self.copy_new_lines(provider, instance), instance, _COPY_TIMEOUT_S)
-                if isinstance(error, ProviderUnavailable | StoreUnavailable):
-                    return
-        pause_s = min(_PAUSE_PER_BUSY_S * (time.monotonic() - began), _MAX_EXTRA_PAUSE_S)
-        if pause_s > interval_s:
-            await asyncio.sleep(pause_s)
+                if isinstance(error, StoreUnavailable):
+                    raise error
+                if isinstance(error, ProviderUnavailable):
+                    return interval_s
+        return max(interval_s, min(_PAUSE_PER_BUSY_S * (time.monotonic() - began), _MAX_EXTRA_PAUSE_S))
 
     async def _read(self, provider: Provider, instance: Instance, buffer: "_LineBuffer", *, follow: bool) -> None:
         query = LogQuery(tail=MAX_COPIED_LINES, follow=follow, since=buffer.since)

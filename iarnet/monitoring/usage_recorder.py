@@ -4,14 +4,14 @@ from collections.abc import Sequence
 from contextlib import suppress
 from datetime import datetime
 
-from iarnet.errors import GatewayError, StoreUnavailable
+from iarnet.errors import GatewayError
 from iarnet.models.provider import ProviderInfo, UsageSample
 from iarnet.models.resources import Capacity
 from iarnet.models.task import ACTIVE_STATES
 from iarnet.models.traffic import ServiceTraffic
 from iarnet.models.usage import MAX_AMOUNT, InstanceReading, TrafficReading, Usage, UsageReport, sum_usage
 from iarnet.models.workload import TASK_APP
-from iarnet.runtime.local_health import sleep_real_time
+from iarnet.runtime.controllers import Controller
 from iarnet.store.base import Clock, Store
 from iarnet.traffic.gateway.base import Gateway
 
@@ -79,15 +79,16 @@ class ProviderUsageRecorder:
         )
 
 
-async def run_traffic_recorder(gateway: Gateway, store: Store, node: str, clock: Clock) -> None:
-    """Store the request rates and latencies of a node's gateways at intervals, until cancelled."""
-    interval_s, measured_at = _TRAFFIC_INTERVAL_S, None
-    while True:
-        await sleep_real_time(interval_s)
+def create_traffic_recorder(gateway: Gateway, store: Store, node: str, clock: Clock) -> Controller:
+    """Return the controller that stores the request rates and latencies of a node's gateways."""
+    interval_s = _TRAFFIC_INTERVAL_S
+    measured_at: datetime | None = None
+
+    async def record() -> float:
+        nonlocal interval_s, measured_at
         # The history shows a gap, and the failure is reported where it has an effect.
-        with suppress(GatewayError, StoreUnavailable):
-            readings = list_traffic_readings(await gateway.traffic_stats())
-            now = clock()
+        with suppress(GatewayError):
+            readings, now = list_traffic_readings(await gateway.traffic_stats()), clock()
             over_s = _measure_interval(measured_at, now, interval_s) or interval_s
             await store.usage.record(
                 UsageReport(kind="gateway", source=node, time=now, over_s=over_s, traffic=readings)
@@ -95,6 +96,9 @@ async def run_traffic_recorder(gateway: Gateway, store: Store, node: str, clock:
             measured_at = now
             interval_s = _TRAFFIC_INTERVAL_S + _TRAFFIC_INTERVAL_PER_COMPONENT_S * len(readings)
             interval_s = min(interval_s, _MAX_TRAFFIC_INTERVAL_S)
+        return interval_s
+
+    return Controller("traffic-history", record, scope="process", interval_s=interval_s, keeps_real_time=True)
 
 
 def list_traffic_readings(stats: Sequence[ServiceTraffic]) -> tuple[TrafficReading, ...]:

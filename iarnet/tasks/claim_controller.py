@@ -1,25 +1,20 @@
 """The loop that expires, reclaims and moves claims, and keeps their ports open (decision 0152)."""
 
-import asyncio
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from functools import partial
 
-import structlog
-
-from iarnet.errors import IarnetError, NotFound
+from iarnet.errors import NotFound
 from iarnet.models.provider import ProviderState
 from iarnet.models.task import ACTIVE_STATES, WAITING_STATES, Task, TaskAttempt, TaskError
 from iarnet.models.usage import UsageReport
+from iarnet.runtime.controllers import IDLE_S, Controller
 from iarnet.runtime.local_health import loop_time
 from iarnet.scheduling.queue import claim_lifecycle as lifecycle
 from iarnet.tasks.port_forwarder import ClaimPortForwarder
 from iarnet.tasks.service import TaskService
 
 _CHECK_INTERVAL_S = 1.0
-_IDLE_INTERVAL_S = 60.0
-
-log = structlog.get_logger()
 
 
 class ClaimController:
@@ -36,31 +31,22 @@ class ClaimController:
         self._store = tasks.store
         self._forwarder = forwarder
         self._failover_delay_s = failover_delay_s
-        self._due = asyncio.Event()
         # Not stored: after a restart, the silence may have been this node's.
         self._unreachable_since: dict[str, float] = {}
 
-    def wake(self) -> None:
-        """Look at the claims now."""
-        self._due.set()
-
-    async def run(self) -> None:
-        """Check the claims every second while there are any, until cancelled."""
-        try:
-            while True:
-                self._due.clear()
-                is_busy = True
-                try:
-                    is_busy = await self.check_claims() or self._tasks.policy.shares_store
-                except IarnetError as error:
-                    log.warning("checking claims failed", problem=error.message)
-                except Exception:
-                    log.exception("checking claims failed")
-                with suppress(TimeoutError):
-                    async with asyncio.timeout(_CHECK_INTERVAL_S if is_busy else _IDLE_INTERVAL_S):
-                        await self._due.wait()
-        finally:
-            await self._forwarder.aclose()
+    @property
+    def controller(self) -> Controller:
+        """The controller that checks the claims every second while there are any."""
+        return Controller(
+            "claims",
+            self._run_pass,
+            scope="process",
+            interval_s=_CHECK_INTERVAL_S,
+            wake_on={"task"},
+            wakeup=self._tasks.claims_changed,
+            starts_at_once=True,
+            close=self._forwarder.aclose,
+        )
 
     async def check_claims(self) -> bool:
         """Check each unfinished claim once, and return whether there are any."""
@@ -80,6 +66,9 @@ class ClaimController:
                 await self._check_attempt(claim, attempt, state, by_provider.get(state.info.id))
             await self._apply(claim, partial(lifecycle.stop_if_due, now=self._tasks.clock()))
         return bool(claims)
+
+    async def _run_pass(self) -> float | None:
+        return None if await self.check_claims() else IDLE_S
 
     def _is_served_here(self, claim: Task, states: Mapping[str, ProviderState]) -> bool:
         """Return whether this node forwards a claim's ports. Of several on one store, only one knows its provider."""

@@ -2,13 +2,14 @@
 
 import asyncio
 import time
-from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
+from functools import partial
 from typing import NamedTuple
 
 import structlog
 
-from iarnet.errors import IarnetError, InsufficientCapacity, NotFound, QuotaExceeded
+from iarnet.errors import InsufficientCapacity, NotFound, QuotaExceeded
 from iarnet.models.lease import Lease, select_counted
 from iarnet.models.provider import ProviderState
 from iarnet.models.task import ACTIVE_STATES, WAITING_STATES, Task, TaskNotice
@@ -16,6 +17,7 @@ from iarnet.models.task_queue import ProviderRefusal, QueueSnapshot, TaskAssignm
 from iarnet.models.workload import is_task_app
 from iarnet.planning.node_selection import is_provider_stale
 from iarnet.runtime import fault_injection
+from iarnet.runtime.controllers import IDLE_S, Controller
 from iarnet.scheduling.placement.capacity import add_reservation, group_by_ledger
 from iarnet.scheduling.queue.explanations import explain_placements
 from iarnet.scheduling.queue.fair_share import select_turn_takers
@@ -29,9 +31,8 @@ from iarnet.tasks.group_turns import GroupTurns
 from iarnet.tasks.peer_requests import PeerRequests
 from iarnet.tasks.preemption import TaskPreemptor
 
-# Applications, gossip and other processes change the capacity and the queue without waking the loops.
+# Applications and gossip change the capacity for which tasks wait, without waking the dispatcher.
 _RECHECK_INTERVAL_S = 1.0
-_IDLE_INTERVAL_S = 60.0
 _MIN_PAUSE_S, _MAX_PAUSE_S = 2.0, 30.0
 _NOTICE_BATCH = 8
 
@@ -91,15 +92,16 @@ class TaskDispatcher:
         self._pauses.pop(provider_id, None)
         self.wake()
 
-    async def run(self) -> None:
-        """Dispatch and notify until cancelled."""
-        try:
-            await asyncio.gather(
-                self._repeat(self.dispatch, self._dispatch_due), self._repeat(self._notify, self._notices_due)
-            )
-        finally:
-            await self._peers.aclose()
-            await self.preemptor.aclose()
+    @property
+    def controllers(self) -> tuple[Controller, ...]:
+        """The controllers that dispatch and notify. Each process runs them, because only it can ask its own peers."""
+        create = partial(
+            Controller, scope="process", interval_s=_RECHECK_INTERVAL_S, wake_on={"task"}, starts_at_once=True
+        )
+        return (
+            create("task-dispatch", self._run_pass, wakeup=self._dispatch_due, close=self._close),
+            create("task-notices", self._notify, wakeup=self._notices_due),
+        )
 
     async def dispatch(self) -> bool:
         """Assign the queued tasks that fit, and store why the others wait. Return whether any were queued."""
@@ -249,11 +251,12 @@ class TaskDispatcher:
         limit = self._policy.max_peer_priority
         return tuple(entry.model_copy(update={"priority": min(entry.priority, limit)}) for entry in running)
 
-    async def _notify(self) -> bool:
+    async def _notify(self) -> float | None:
         while batch := await self._store.tasks.list_notices(_NOTICE_BATCH):
             await self._send_notices([task for task, _ in batch])
             await self._store.tasks.clear_notices({task.id: receipt for task, receipt in batch})
-        return False
+        # Another process can ask for a notice without changing the task.
+        return None if self._policy.shares_store else IDLE_S
 
     async def _send_notices(self, tasks: Sequence[Task]) -> None:
         homes = {state.info.id: state.info.home for state in await self._store.providers.list_states()}
@@ -266,17 +269,9 @@ class TaskDispatcher:
 
         await asyncio.gather(*(self._workflows.notify(task, build_notice(task)) for task in tasks))
 
-    async def _repeat(self, step: Callable[[], Awaitable[bool]], due: asyncio.Event) -> None:
-        """Run a step whenever it is due, and again soon if it fails or returns True."""
-        while True:
-            due.clear()
-            is_busy = True
-            try:
-                is_busy = await step() or self._policy.shares_store
-            except IarnetError as error:
-                log.warning("dispatching tasks failed", problem=error.message)
-            except Exception:
-                log.exception("dispatching tasks failed")
-            with suppress(TimeoutError):
-                async with asyncio.timeout(_RECHECK_INTERVAL_S if is_busy else _IDLE_INTERVAL_S):
-                    await due.wait()
+    async def _run_pass(self) -> float | None:
+        return None if await self.dispatch() else IDLE_S
+
+    async def _close(self) -> None:
+        await self._peers.aclose()
+        await self.preemptor.aclose()

@@ -2,20 +2,19 @@
 
 import asyncio
 import time
-from collections.abc import AsyncIterator, Callable, Sequence
+from collections.abc import AsyncIterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from datetime import timedelta
 from secrets import token_hex
 
-import structlog
-
-from iarnet.errors import IarnetError, InsufficientCapacity, InvalidInput, NotFound, ProviderUnavailable
+from iarnet.errors import InsufficientCapacity, InvalidInput, NotFound, ProviderUnavailable
 from iarnet.models.allocation import AllocationTerms
 from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.models.task import Task, TaskLogLine, TaskSpec, TaskSubmission
 from iarnet.models.workload import TASK_APP, TASK_EPOCH
 from iarnet.providers.base import Providers
+from iarnet.runtime.controllers import Controller
 from iarnet.scheduling.queue.allocation_lifecycle import has_expired
 from iarnet.scheduling.queue.task_graph import expand_submission
 from iarnet.scheduling.queue.task_lifecycle import request_stop
@@ -31,8 +30,6 @@ from iarnet.tasks.janitor import TaskJanitor
 _MAINTENANCE_INTERVAL_S = 30.0
 _MIN_POLL_S, _MAX_POLL_S = 0.03, 0.25
 _LOG_PAGE_LINES = 1000
-
-log = structlog.get_logger()
 
 
 @dataclass
@@ -50,7 +47,7 @@ class TaskService:
     def __post_init__(self) -> None:
         self.files = TaskFileService(self.store, self.policy, self.clock)
         self.allocations = AllocationService(self.store, self.clock)
-        self.on_claim_change: Callable[[], None] = lambda: None
+        self.claims_changed = asyncio.Event()
 
     async def submit(
         self, submission: TaskSubmission, actor: str, project: str = DEFAULT_PROJECT, *, key: str | None = None
@@ -150,24 +147,22 @@ class TaskService:
                 return
             await asyncio.sleep(pause := min(pause * 1.5, _MAX_POLL_S))
 
-    async def run_maintenance(self) -> None:
-        """Delete expired tasks and match the workflows to the tasks, periodically until cancelled."""
-        while True:
-            await asyncio.sleep(_MAINTENANCE_INTERVAL_S)
-            try:
-                expiry = self.clock() - timedelta(seconds=self.policy.retention_s)
-                for task in await self.store.tasks.delete_finished(expiry):
-                    await self._remove_instance(task)
-                await self.store.task_files.delete_unused(self.clock())
-                await self.dispatcher.restart_missing_workflows()
-                await self.dispatcher.end_orphaned_workflows()
-            except IarnetError as error:
-                log.warning("maintaining tasks failed", problem=error.message)
+    @property
+    def controller(self) -> Controller:
+        """The controller that deletes expired tasks, and matches the workflows to the tasks."""
+        return Controller("task-maintenance", self._maintain, scope="store", interval_s=_MAINTENANCE_INTERVAL_S)
+
+    async def _maintain(self) -> None:
+        for task in await self.store.tasks.delete_finished(self.clock() - timedelta(seconds=self.policy.retention_s)):
+            await self._remove_instance(task)
+        await self.store.task_files.delete_unused(self.clock())
+        await self.dispatcher.restart_missing_workflows()
+        await self.dispatcher.end_orphaned_workflows()
 
     def _announce(self, task: Task) -> None:
         self.dispatcher.wake()
         if task.claim:
-            self.on_claim_change()
+            self.claims_changed.set()
 
     def _apply_defaults(self, task: Task) -> Task:
         defaults = {"timeout_s": self.policy.timeout_s, "cleanup": self.policy.cleanup}

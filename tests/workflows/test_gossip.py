@@ -18,14 +18,14 @@ from activities.gossip import GossipActivities
 from activities.options import SHARED_TASK_QUEUE
 from iarnet.models.network import NodeLoad
 from iarnet.models.peer_feed import FollowPeersInput, GossipState, PeerChangeBatch, PeerTableSize
+from iarnet.runtime.controllers import ControllerRunner
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from iarnet.store import peers
 from iarnet.store.sql import SqlStore
 from tests.support.network.peers import LAST_SEEN, build_peer
 from tests.support.stores import new_store
 from workers import pools
-from workers.process.grpc_server import run_in_background
-from workers.recovery.missing_workflows import ensure_gossip, run_gossip_restart_loop
+from workers.recovery.missing_workflows import create_gossip_controller, ensure_gossip
 
 clock = partial(datetime.now, UTC)
 
@@ -229,7 +229,7 @@ async def test_ended_workflow_is_started_again(client: Client, store: SqlStore, 
         await getattr(node.gossip, end)()
         await until(has_ended)
         await node.record([build_peer("a")], [])
-        async with run_in_background(run_gossip_restart_loop(node.client, node.name, 0.1), "restart loop"):
+        async with ControllerRunner().run(create_gossip_controller(node.client, node.name, 0.1)):
             await until(has_provider)
             await node.record([build_peer("b")], [])
             assert (await node.wait_for_cursor(2)).tables.peers == 2

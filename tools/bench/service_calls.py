@@ -8,6 +8,7 @@ from urllib.parse import urlsplit
 from iarnet.config.services import ServiceGatewaySettings
 from iarnet.config.settings import Settings
 from iarnet.models.service_registry import ServiceId, ServiceSpec
+from iarnet.runtime.controllers import ControllerRunner
 from iarnet.traffic.service_registry.targets import KEY_HEADER
 from tools.bench.background_load import BackgroundLoad, wait_for_idle_machine
 from tools.bench.gateway_fixture import clock, free_port, open_store_with_app, run_static_envoy
@@ -31,7 +32,7 @@ async def run(generator: LoadGenerator, directory: Path, options: Options) -> li
     async with (
         generator.run_backends(*(f"{each}={each}" for each in backends)),
         open_store_with_app(directory) as store,
-        open_service_registry(settings, store, clock) as registry,
+        open_service_registry(settings, store, ControllerRunner(store), clock) as registry,
         run_static_envoy(directory, *backends) as (static, _),
     ):
         try:

@@ -24,6 +24,7 @@ from iarnet.models.provider import ProviderInfo
 from iarnet.models.resource_changes import DeployResourceRequest
 from iarnet.models.watch_state import ProviderWatchState
 from iarnet.models.workflow_io import ChangeRequest, ImportRequest
+from iarnet.runtime.controllers import Controller
 from iarnet.store.base import Store
 from workflows.runtime.search_attributes import NODE_SEARCH_ATTRIBUTE
 
@@ -87,16 +88,15 @@ async def ensure_gossip(
     )
 
 
-async def run_gossip_restart_loop(client: Client, node: str, interval_s: float = _GOSSIP_CHECK_INTERVAL_S) -> None:
-    """Start the `gossip.{node}` workflow again whenever it has ended. Runs until cancelled."""
-    while True:
-        await asyncio.sleep(interval_s)
-        try:
-            if not await is_run_open(client, f"gossip.{node}"):
-                log.warning("gossip workflow has ended; starting it again", workflow=f"gossip.{node}")
-                await ensure_gossip(client, node)
-        except RPCError as error:
-            log.debug("checking the gossip workflow failed", problem=error.message)
+def create_gossip_controller(client: Client, node: str, interval_s: float = _GOSSIP_CHECK_INTERVAL_S) -> Controller:
+    """Return the controller that starts the `gossip.{node}` workflow again whenever it has ended."""
+
+    async def restart() -> None:
+        if not await is_run_open(client, f"gossip.{node}"):
+            log.warning("gossip workflow has ended; starting it again", workflow=f"gossip.{node}")
+            await ensure_gossip(client, node)
+
+    return Controller("gossip-workflow", restart, scope="process", interval_s=interval_s, expected_errors=(RPCError,))
 
 
 async def start_missing_workflows(

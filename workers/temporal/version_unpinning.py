@@ -3,8 +3,6 @@
 They continue on the current build, as all runs do without versioning; replay tests verify that it is compatible.
 """
 
-import asyncio
-
 import structlog
 from google.protobuf.field_mask_pb2 import FieldMask
 from temporalio.api.common.v1 import WorkflowExecution as Run
@@ -17,6 +15,7 @@ from temporalio.common import SearchAttributeKey
 from temporalio.service import RPCError, RPCStatusCode
 
 from activities.options import SHARED_TASK_QUEUE
+from iarnet.runtime.controllers import Controller
 from workers.temporal.versioning import WORKER_DEPLOYMENT_NAME
 
 _CHECK_INTERVAL_S = 60.0
@@ -30,14 +29,13 @@ _AUTO_UPGRADE = WorkflowExecutionOptions(versioning_override=VersioningOverride(
 log = structlog.get_logger()
 
 
-async def run_version_unpin_loop(client: Client) -> None:
-    """Unpin orphaned runs once a minute, until cancelled."""
-    while True:
-        await asyncio.sleep(_CHECK_INTERVAL_S)
-        try:
-            await unpin_orphaned_runs(client)
-        except RPCError as error:
-            log.warning("failed to check for pinned workflows without workers", problem=error.message)
+def create_unpinning_controller(client: Client) -> Controller:
+    """Return the controller that unpins orphaned runs once a minute."""
+
+    async def unpin() -> None:
+        await unpin_orphaned_runs(client)
+
+    return Controller("version-unpinning", unpin, scope="store", interval_s=_CHECK_INTERVAL_S)
 
 
 async def unpin_orphaned_runs(client: Client) -> int:

@@ -1,12 +1,10 @@
 """The backups of a node: their activities, and the background work for schedules and deletions."""
 
-import asyncio
 import time
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Sequence
 from functools import partial
 from typing import Any
 
-import structlog
 from temporalio.client import Client
 
 from activities.backups import BackupActivities
@@ -22,6 +20,7 @@ from iarnet.data.resources.catalog import ResourceCatalog
 from iarnet.data.volumes.lifecycle import VolumeHelpers
 from iarnet.models.backup_schedule import build_nightly_schedule
 from iarnet.providers.base import Providers
+from iarnet.runtime.controllers import Controller
 from iarnet.secrets.base import SecretStore
 from iarnet.store.base import Clock, Store
 from iarnet.traffic.firewall.controller import FirewallController
@@ -29,8 +28,6 @@ from workers.temporal.backup_schedules import TemporalBackupSchedules
 
 _INTERVAL_S = 5.0
 _FULL_SYNC_INTERVAL_S = 600.0
-
-log = structlog.get_logger()
 
 
 class NodeBackups:
@@ -84,10 +81,14 @@ class NodeBackups:
             *(restores.replace_volumes, restores.revert_volumes),
         )
 
-    async def run(self) -> None:
-        """Do the background work until cancelled. A long deletion does not delay the rest."""
-        work = (self._sync_schedules, self._janitor.close_abandoned, self._janitor.purge_deleted)
-        await asyncio.gather(*map(_repeat, work))
+    @property
+    def controllers(self) -> tuple[Controller, ...]:
+        """The controllers of schedules and deletions. A long deletion does not delay the rest."""
+        return (
+            Controller("backup-schedules", self._sync_schedules, scope="store", interval_s=_INTERVAL_S),
+            Controller("abandoned-backups", self._janitor.close_abandoned, scope="process", interval_s=_INTERVAL_S),
+            Controller("deleted-backups", self._janitor.purge_deleted, scope="process", interval_s=_INTERVAL_S),
+        )
 
     async def _sync_schedules(self) -> None:
         policies = self._store.backup_policies
@@ -102,12 +103,3 @@ class NodeBackups:
             self._synced_at = time.monotonic()
             self._schedules.forget()
         await self._schedules.apply(schedules)
-
-
-async def _repeat(work: Callable[[], Awaitable[None]]) -> None:
-    while True:
-        await asyncio.sleep(_INTERVAL_S)
-        try:
-            await work()
-        except Exception as error:  # if the loop ended, backups would silently stop
-            log.warning("background work for backups failed", step=work.__name__, problem=repr(error))

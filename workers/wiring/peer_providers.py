@@ -19,6 +19,7 @@ from iarnet.network.base import PeerCalls
 from iarnet.providers.base import SecretReader
 from iarnet.providers.peer.candidates import describe_adopted_provider, describe_peer_providers
 from iarnet.providers.registry import ProviderRegistry
+from iarnet.runtime.controllers import IDLE_S, Controller
 from iarnet.store.base import Clock, Store
 from iarnet.traffic.gateway.base import Gateway
 from workers.recovery.missing_workflows import end_provider_watch, ensure_provider_watch
@@ -120,19 +121,17 @@ class PeerProviderSupervisor:
                 task.cancel()
             await asyncio.gather(*tasks, return_exceptions=True)
 
-    async def follow_peers(self, is_trusted: Callable[[str, str], bool]) -> None:
-        """Apply the changes of the peer table until cancelled. See `describe_peer_providers` for `is_trusted`."""
-        self._is_trusted, cursor = lambda id, name: id == self._own_id or is_trusted(id, name), 0
-        while True:
-            try:
-                await self.refresh()
-                cursor = (await self._store.peers.read_changes(self._node, cursor, wait_s=_REFRESH_INTERVAL_S)).cursor
-            except IarnetError as error:
-                log.warning("refreshing the providers of peers failed", problem=error.message)
-                await asyncio.sleep(_RETRY_DELAY_S)
-            except Exception:
-                log.exception("refreshing the providers of peers failed")
-                await asyncio.sleep(_RETRY_DELAY_S)
+    def create_controller(self, is_trusted: Callable[[str, str], bool]) -> Controller:
+        """Return the controller that follows the peer table. See `describe_peer_providers` for `is_trusted`."""
+        self._is_trusted = lambda id, name: id == self._own_id or is_trusted(id, name)
+
+        async def refresh() -> float:
+            await self.refresh()
+            return _REFRESH_INTERVAL_S if self._infos or self._alive else IDLE_S
+
+        return Controller(
+            "peer-providers", refresh, scope="process", interval_s=0.05, wake_on={"peer"}, starts_at_once=True
+        )
 
     async def refresh(self) -> None:
         """Bring the states and the attached providers up to date with the peer table and the trust list."""

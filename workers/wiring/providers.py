@@ -10,7 +10,6 @@ from dataclasses import dataclass, field
 
 import structlog
 from temporalio.client import Client
-from temporalio.service import RPCError
 
 from iarnet.errors import (
     AlreadyExists,
@@ -39,6 +38,7 @@ from iarnet.providers.builds.pool import BuildEngine, BuilderPool
 from iarnet.providers.capabilities import check_provider_access
 from iarnet.providers.registry import ProviderRegistry, local_provider_info, registered_provider_info
 from iarnet.runtime import fault_injection
+from iarnet.runtime.controllers import IDLE_S, Controller, ControllerRunner
 from iarnet.store.base import Clock, Store
 from workers.recovery.missing_workflows import end_provider_watch, ensure_provider_watch
 from workers.wiring.host_providers import HostProviderCandidate
@@ -87,17 +87,24 @@ class ProviderSupervisor:
     _lock: asyncio.Lock = field(default_factory=asyncio.Lock)
 
     @asynccontextmanager
-    async def supervise(self) -> AsyncIterator[None]:
+    async def supervise(self, runner: ControllerRunner) -> AsyncIterator[None]:
         """Attach the available providers, and keep retrying the others for the duration of the block."""
         await self._report_disabled_cluster()
         await self._sync()
-        tasks = [asyncio.create_task(self._run_sync_loop()), asyncio.create_task(self._run_host_loop())]
+        controllers = (
+            Controller("providers", self._sync, scope="process", interval_s=_SYNC_INTERVAL_S, wake_on={"provider"}),
+            Controller(
+                "host-providers",
+                self._sync_hosts,
+                scope="process",
+                interval_s=_HOST_RETRY_INTERVAL_S,
+                starts_at_once=True,
+            ),
+        )
         try:
-            yield
+            async with runner.run(*controllers):
+                yield
         finally:
-            for task in tasks:
-                task.cancel()
-            await asyncio.wait(tasks)
             if self.local_cluster and self.local_cluster.shared_client:
                 await self.local_cluster.shared_client.aclose()
 
@@ -180,24 +187,14 @@ class ProviderSupervisor:
         if await self._is_discovered(provider_id):
             raise AlreadyExists(f"{provider_id} is a peer's provider.", where="id", hint=hint)
 
-    async def _run_sync_loop(self) -> None:
-        while True:
-            await asyncio.sleep(_SYNC_INTERVAL_S)
-            try:
-                await self._sync()
-            except (IarnetError, RPCError) as error:
-                log.warning("provider sync failed", problem=str(error))
-            except Exception:
-                log.exception("provider sync failed")
-
-    async def _run_host_loop(self) -> None:
-        while self.can_own_providers:
-            missing = [each for each in self.host_candidates if not self._is_attached(each.info.id)]
-            for result in await asyncio.gather(*map(self._attach_host_provider, missing), return_exceptions=True):
-                if result:
-                    log.warning("provider sync failed", problem=str(result))
-            self._hosts_tried.set()
-            await asyncio.sleep(_HOST_RETRY_INTERVAL_S)
+    async def _sync_hosts(self) -> None:
+        missing = [
+            each for each in self.host_candidates if self.can_own_providers and not self._is_attached(each.info.id)
+        ]
+        results = await asyncio.gather(*map(self._attach_host_provider, missing), return_exceptions=True)
+        self._hosts_tried.set()
+        for error in filter(None, results):
+            raise error
 
     async def _attach_host_provider(self, candidate: HostProviderCandidate) -> None:
         id = candidate.info.id
@@ -227,8 +224,10 @@ class ProviderSupervisor:
     def _find_host_candidate(self, provider_id: str) -> HostProviderCandidate | None:
         return next((each for each in self.host_candidates if each.info.id == provider_id), None)
 
-    async def _sync(self) -> None:
+    async def _sync(self) -> float | None:
         await asyncio.gather(self._attach_local_providers(), self._restore(), self._detach_removed())
+        is_complete = not self.local_cluster and all(map(self._find_host_candidate, self._problems))
+        return IDLE_S if is_complete else None
 
     async def _attach_local_providers(self) -> None:
         """Attach the node's own cluster and engine. A detected mode prefers the cluster and falls back to Docker."""

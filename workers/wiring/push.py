@@ -1,6 +1,5 @@
 """Deploy on push in a node: the dispatcher, the poller, and how they start deployments."""
 
-import asyncio
 from collections.abc import Sequence
 from dataclasses import dataclass
 
@@ -35,12 +34,8 @@ class NodePushes:
         poll_handlers: Sequence[PollHandler] = (),
     ) -> None:
         starter = TemporalChangeStarter(client, store, providers)
-        self.dispatcher = PushDispatcher(store, sources, starter, clock, handlers)
-        self._poller = RepositoryPoller(store, sources, clock, poll_handlers)
-
-    async def run(self) -> None:
-        """Dispatch and poll until cancelled."""
-        await asyncio.gather(self.dispatcher.run(), self._poller.run())
+        dispatcher = PushDispatcher(store, sources, starter, clock, handlers)
+        self.controllers = (dispatcher.controller, RepositoryPoller(store, sources, clock, poll_handlers).controller)
 
 
 @dataclass(frozen=True)

@@ -11,12 +11,14 @@ from iarnet.config.settings import Settings
 from iarnet.models.network import Member, Peer
 from iarnet.models.tunnels import TunnelAddress, TunnelGateway
 from iarnet.network.base import PeerCalls, PeerMethods
+from iarnet.runtime.controllers import Controller
 
 if TYPE_CHECKING:
     from iarnet.traffic.gateway.tunnels.relays import Relays
     from workers.wiring.network import NetworkService
 
 _METHOD = "gateway.relay"
+_CHECK_INTERVAL_S = 2.0
 _CALL_TIMEOUT_S = 10.0
 _RESOLVE_TIMEOUT_S = 2.0
 _MAX_MEMBERS = 32
@@ -35,7 +37,6 @@ class NodeRelays:
         self._calls = calls
         self._directory = settings.data_dir / "relay"
         self._relays: Relays | None = None
-        self._is_loaded = asyncio.Event()
         if settings.gateway.enabled:
             methods.add_call(_METHOD, self._answer, needs_remote_access=False)
 
@@ -50,16 +51,26 @@ class NodeRelays:
         if self._relays:
             self._relays.release()
 
-    async def run(self) -> None:
-        """Maintain the relays until cancelled, starting with those of an earlier process."""
-        if not self._directory.exists():
-            await self._is_loaded.wait()
-        await (await self._load()).run()
+    @property
+    def controller(self) -> Controller:
+        """The controller that maintains the relays, starting with those of an earlier process."""
+        return Controller(
+            "relays",
+            self._maintain,
+            scope="process",
+            interval_s=_CHECK_INTERVAL_S,
+            starts_at_once=True,
+            close=self.aclose,
+        )
 
     async def aclose(self) -> None:
         """Finish a pending `release`."""
         if self._relays:
             await self._relays.aclose()
+
+    async def _maintain(self) -> None:
+        if self._relays or self._directory.exists():
+            await (await self._load()).maintain()
 
     async def _answer(self, caller: Member, _provider_id: str, payload: bytes) -> bytes:
         return await (await self._load()).answer(caller.id, payload)
@@ -68,7 +79,6 @@ class NodeRelays:
         if self._relays is None:
             create = await asyncio.to_thread(self._import_relays)
             self._relays = self._relays or create()
-            self._is_loaded.set()
         return self._relays
 
     def _import_relays(self) -> Callable[[], "Relays"]:

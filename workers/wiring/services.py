@@ -17,13 +17,13 @@ from iarnet.config.sections import parse_address
 from iarnet.config.settings import Settings
 from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.models.service_registry import ServiceRegistration, ServiceSpec
+from iarnet.runtime.controllers import ControllerRunner
 from iarnet.secrets.encrypted_store import load_or_create_encryption_key
 from iarnet.store.base import Clock, Store
 from iarnet.traffic.service_registry.address_policy import AddressPolicy, AddressRules
 from iarnet.traffic.service_registry.catalog import CatalogSite, ServiceCatalog
 from iarnet.traffic.service_registry.controller import GatewayController
 from iarnet.traffic.service_registry.registry import ServiceRegistry
-from workers.process.grpc_server import run_in_background
 from workers.process.node_mode import get_local_provider_id
 
 if TYPE_CHECKING:
@@ -35,7 +35,9 @@ _PROCESS_FILES = ("temporal/temporal.json", "services/process.json", "relay/proc
 
 
 @asynccontextmanager
-async def open_service_registry(settings: Settings, store: Store, clock: Clock) -> AsyncIterator[ServiceRegistry]:
+async def open_service_registry(
+    settings: Settings, store: Store, runner: ControllerRunner, clock: Clock
+) -> AsyncIterator[ServiceRegistry]:
     """Run the service registry for the duration of the block."""
     configured = tuple(
         ServiceRegistration(
@@ -67,7 +69,7 @@ async def open_service_registry(settings: Settings, store: Store, clock: Clock) 
         store.services, catalog, policy, clock, create_gateway=create_gateway, secrets_key=key
     )
     try:
-        async with run_in_background(controller.run(may_be_running=may_be_running), "service gateway"):
+        async with runner.run(controller.create_controller(may_be_running=may_be_running)):
             yield ServiceRegistry(store, clock, catalog=catalog, policy=policy, controller=controller)
     finally:
         # With a shared store, another process could revoke a key that this gateway would go on accepting.

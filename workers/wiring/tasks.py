@@ -1,6 +1,5 @@
 """Connects the parts that run tasks."""
 
-import asyncio
 from dataclasses import replace
 from functools import partial
 
@@ -28,11 +27,11 @@ from iarnet.tasks.jobs.service import JobService
 from iarnet.tasks.port_forwarder import ClaimPortForwarder
 from iarnet.tasks.runner import TaskRunner
 from iarnet.tasks.service import TaskService
-from workers.wiring.jobs import run_job_scheduler
+from workers.wiring.jobs import create_job_controller
 
 
 class NodeTasks:
-    """A node's tasks. A process that serves only the API uses `service` and does not call `run`."""
+    """A node's tasks. A process that serves only the API uses `service` and does not run `controllers`."""
 
     def __init__(
         self,
@@ -65,20 +64,15 @@ class NodeTasks:
         self.activities = TaskActivities(self.service, runner)
         jobs = JobService(self.service)
         self.job_activities = JobActivities(jobs)
-        self._run_job_scheduler = partial(run_job_scheduler, jobs, client)
         forwarder = ClaimPortForwarder(
             store.tasks, providers, node=policy.node, publish_address=settings.docker.publish_address
         )
-        self._claims = ClaimController(self.service, forwarder, settings.tasks.claim_failover_delay_s)
-        self.service.on_claim_change = self._claims.wake
-
-    async def run(self) -> None:
-        """Dispatch and maintain tasks, claims and jobs until cancelled."""
-        await asyncio.gather(
-            self.service.dispatcher.run(),
-            self.service.run_maintenance(),
-            self._claims.run(),
-            self._run_job_scheduler(),
+        claims = ClaimController(self.service, forwarder, settings.tasks.claim_failover_delay_s)
+        self.controllers = (
+            *dispatcher.controllers,
+            self.service.controller,
+            claims.controller,
+            create_job_controller(jobs, client),
         )
 
 

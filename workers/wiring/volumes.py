@@ -1,29 +1,22 @@
 """The cleanup after runs that were terminated, or that could not reach a provider, while they used volumes."""
 
-import asyncio
 from functools import partial
 
-import structlog
 from temporalio.client import Client
-from temporalio.service import RPCError
 
 from activities.open_runs import is_run_open
 from iarnet.data.volumes.lifecycle import VolumeHelpers
 from iarnet.data.volumes.moves import VolumeMover
-from iarnet.errors import IarnetError
+from iarnet.runtime.controllers import Controller
 
 _INTERVAL_S = 10.0
 
-log = structlog.get_logger()
 
+def create_volume_janitor(helpers: VolumeHelpers, mover: VolumeMover, client: Client, node: str) -> Controller:
+    """Return the controller that removes abandoned helpers and unused copies from the providers of `node`."""
 
-async def run_volume_janitor(helpers: VolumeHelpers, mover: VolumeMover, client: Client, node: str) -> None:
-    """Remove abandoned helpers and unused copies from the providers of `node`, until cancelled."""
-    is_open = partial(is_run_open, client)
-    while True:
-        await asyncio.sleep(_INTERVAL_S)
-        try:
-            await helpers.remove_abandoned(node, is_open)
-            await mover.end_abandoned(node, is_open)
-        except (IarnetError, RPCError) as error:
-            log.warning("volume cleanup failed", problem=error.message)
+    async def clean_up() -> None:
+        await helpers.remove_abandoned(node, partial(is_run_open, client))
+        await mover.end_abandoned(node, partial(is_run_open, client))
+
+    return Controller("volume-cleanup", clean_up, scope="process", interval_s=_INTERVAL_S)

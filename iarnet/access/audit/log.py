@@ -14,6 +14,7 @@ from iarnet.access.audit.chain import ChainVerifier, link_entries
 from iarnet.errors import IarnetError
 from iarnet.models.access import SYSTEM_ACTOR
 from iarnet.models.audit import AuditCheckpoint, AuditEntry, AuditFilter, AuditRecord, AuditVerification
+from iarnet.runtime.controllers import IDLE_S, Controller
 from iarnet.runtime.rate_limit import RateLimit, get_address_key
 from iarnet.store.interfaces.audit import AuditRepository
 
@@ -53,6 +54,7 @@ class AuditLog:
         self._total_budget = RateLimit(BOUNDED_RATE, clock)
         self._suppressed = 0
         self._suppressed_since = clock()
+        self._recorded = asyncio.Event()
 
     async def record_intent(self, entry: AuditEntry, replaces: int | None = None) -> int:
         """Store an entry that is sealed only if `record` does not replace it in time. Return its ID."""
@@ -62,6 +64,7 @@ class AuditLog:
     async def record(self, entry: AuditEntry, intent: int | None = None) -> None:
         """Store an entry, in place of `intent` if that is not sealed yet."""
         await self._repository.enqueue(self._sanitize(entry), replaces=intent)
+        self._recorded.set()
 
     def admit_bounded(self, source: str) -> bool:
         """Return whether an entry that anyone can cause may be stored. Those beyond the budget are only counted."""
@@ -79,18 +82,12 @@ class AuditLog:
         while await self._repository.seal(partial(link_entries, self._key), self.clock(), _PAGE_SIZE) == _PAGE_SIZE:
             pass
 
-    async def run(self) -> None:
-        """Seal the queue every second until cancelled."""
-        is_failing = False
-        while True:
-            await asyncio.sleep(_SEAL_INTERVAL_S)
-            try:
-                await self.seal()
-                is_failing = False
-            except Exception as error:
-                if not is_failing:
-                    log.error("sealing audit records failed", reason=repr(error))
-                is_failing = True
+    @property
+    def controller(self) -> Controller:
+        """The controller that seals each entry within about a second."""
+        return Controller(
+            "audit-seal", self._seal_batch, scope="process", interval_s=_SEAL_INTERVAL_S, wakeup=self._recorded
+        )
 
     async def aclose(self) -> None:
         """Seal what is left, so that it does not stay unprotected while the node is stopped."""
@@ -126,6 +123,12 @@ class AuditLog:
             if not await asyncio.to_thread(verifier.check_records, page):
                 break
         return verifier.finish()
+
+    async def _seal_batch(self) -> float | None:
+        await asyncio.sleep(_SEAL_INTERVAL_S)
+        self._recorded.clear()
+        await self.seal()
+        return None if self._suppressed else IDLE_S
 
     async def _record_suppressed(self) -> None:
         count, self._suppressed = self._suppressed, 0

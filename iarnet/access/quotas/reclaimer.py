@@ -8,12 +8,12 @@ from datetime import timedelta
 import structlog
 
 from iarnet.access.quotas.victims import QuotaVictim, describe_overuse, select_quota_victims
-from iarnet.errors import IarnetError
 from iarnet.models.app import AppEvent
 from iarnet.models.preemption import Preemption
 from iarnet.models.quota import QuotaStatus
 from iarnet.models.task import ACTIVE_STATES
 from iarnet.models.workload import TASK_APP
+from iarnet.runtime.controllers import Controller
 from iarnet.store.base import Clock, Store
 from iarnet.store.interfaces.quotas import ProjectHoldings
 
@@ -42,16 +42,10 @@ class QuotaReclaimer:
         self._clock = clock
         self._retry_at: dict[str, float] = {}
 
-    async def run(self) -> None:
-        """Check the quotas periodically until cancelled."""
-        while True:
-            await asyncio.sleep(_CHECK_INTERVAL_S)
-            try:
-                await self.reclaim()
-            except IarnetError as error:
-                log.warning("checking quotas failed", problem=error.message)
-            except Exception:
-                log.exception("checking quotas failed")
+    @property
+    def controller(self) -> Controller:
+        """The controller that checks the quotas."""
+        return Controller("quotas", self.reclaim, scope="store", interval_s=_CHECK_INTERVAL_S)
 
     async def reclaim(self) -> None:
         """Stop work in each project that has exceeded its quota for its grace period. Idempotent."""

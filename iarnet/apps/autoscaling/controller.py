@@ -5,8 +5,6 @@ from collections.abc import Awaitable, Callable, Sequence
 from datetime import datetime
 from itertools import groupby
 
-import structlog
-
 from iarnet.apps.autoscaling.decisions import METRIC_NAMES, Load, decide_replicas, get_retry_delay, limit_scale_up
 from iarnet.apps.autoscaling.loads import LoadReader
 from iarnet.apps.autoscaling.replicas import find_scaling_obstacle
@@ -24,14 +22,13 @@ from iarnet.models.deployment import Deployment
 from iarnet.models.workflow_io import ChangeRequest
 from iarnet.planning.drift import CHANGING_STATUSES
 from iarnet.planning.retry_request import is_failed_deployment_held
+from iarnet.runtime.controllers import IDLE_S, Controller
 from iarnet.store.base import Clock, Store
 
 EVALUATION_INTERVAL_S = 10.0
 
 _RECENT_DEPLOYMENTS = 10
 _TEARDOWNS = ("stop", "delete")
-
-log = structlog.get_logger()
 
 
 class AutoscalingController:
@@ -48,19 +45,17 @@ class AutoscalingController:
         self._start_change = start_change
         self._clock = clock
 
-    async def run(self) -> None:
-        """Evaluate the autoscalers periodically until cancelled."""
-        while True:
-            await asyncio.sleep(EVALUATION_INTERVAL_S)
-            try:
-                await self.evaluate_all()
-            except Exception as error:  # if the loop ended, autoscaling would silently stop
-                log.warning("evaluating autoscalers failed", problem=repr(error))
+    @property
+    def controller(self) -> Controller:
+        """The controller that evaluates the autoscalers."""
+        return Controller(
+            "autoscaling", self.evaluate_all, scope="store", interval_s=EVALUATION_INTERVAL_S, wake_on={"app"}
+        )
 
-    async def evaluate_all(self) -> None:
+    async def evaluate_all(self) -> float | None:
         """Evaluate each autoscaler once, and start at most one change per application."""
         if not (autoscalers := await self._store.autoscalers.list_autoscalers()):
-            return
+            return IDLE_S
         loads = await LoadReader.load(self._store, self._clock())
         # A failure in one application must not hold up the others.
         results = await asyncio.gather(
@@ -69,6 +64,7 @@ class AutoscalingController:
         )
         for error in (each for each in results if each):
             raise error
+        return None
 
     async def _evaluate_app(self, name: str, autoscalers: Sequence[Autoscaler], loads: LoadReader) -> None:
         app = await self._store.apps.get(name)

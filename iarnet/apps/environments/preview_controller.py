@@ -4,19 +4,16 @@ import asyncio
 from collections.abc import Awaitable, Callable
 from datetime import timedelta
 
-import structlog
-
 from iarnet.apps.environments.previews import add_preview_event
 from iarnet.models.environment import Environment, Preview
 from iarnet.models.workflow_io import ChangeRequest
 from iarnet.providers.base import Providers
 from iarnet.runtime import fault_injection
+from iarnet.runtime.controllers import IDLE_S, Controller
 from iarnet.store.base import Clock, Store
 
 _CHECK_INTERVAL_S = 2.0
 _DELETION_RETRY_INTERVAL = timedelta(minutes=1)
-
-log = structlog.get_logger()
 
 
 class PreviewController:
@@ -44,22 +41,19 @@ class PreviewController:
         self._node = node
         self._clock = clock
 
-    async def run(self) -> None:
-        """Check the previews periodically until cancelled."""
-        while True:
-            await asyncio.sleep(_CHECK_INTERVAL_S)
-            try:
-                await self.reconcile()
-            except Exception as error:  # if the loop ended, previews would never expire
-                log.warning("checking previews failed", problem=repr(error))
+    @property
+    def controller(self) -> Controller:
+        """The controller that checks the previews."""
+        return Controller("previews", self.reconcile, scope="store", interval_s=_CHECK_INTERVAL_S, wake_on={"app"})
 
-    async def reconcile(self) -> None:
+    async def reconcile(self) -> float | None:
         """Start the deployments and deletions that are due. Idempotent."""
         environments = await self._store.environments.list_environments()
         checks = [self._reconcile_preview(each, each.preview) for each in environments if each.preview]
         # A failure of one preview must not exempt the others.
         for error in filter(None, await asyncio.gather(*checks, return_exceptions=True)):
             raise error
+        return None if checks else IDLE_S
 
     async def _reconcile_preview(self, environment: Environment, preview: Preview) -> None:
         if preview.is_expired(self._clock()):

@@ -1,12 +1,10 @@
 """The dispatcher, which turns stored deliveries into deployments (decision 0204)."""
 
-import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 from datetime import timedelta
+from functools import partial
 from typing import Any, Protocol
-
-import structlog
 
 from iarnet.apps.push.refs import describe_ref, find_seen_commit, is_last_deployed, may_move_ref
 from iarnet.errors import ChangeInProgress, IarnetError, NotFound
@@ -15,6 +13,7 @@ from iarnet.models.deployment import Deployment
 from iarnet.models.webhook import MAX_DELIVERIES, Delivery, PullRequestEvent, WebhookEvent
 from iarnet.models.workflow_io import ChangeRequest
 from iarnet.runtime import fault_injection
+from iarnet.runtime.controllers import Controller, KeyedPass
 from iarnet.sources.base import SourceStore
 from iarnet.store.base import Clock, Store
 
@@ -30,9 +29,6 @@ anything.
 MAX_ATTEMPTS = 10
 RETRY_DELAY = timedelta(seconds=30)
 _INTERVAL_S = 1.0
-_ERROR_DELAY_S = 5.0
-
-log = structlog.get_logger()
 
 
 class ChangeStarter(Protocol):
@@ -63,29 +59,13 @@ class PushDispatcher:
         self._starter = starter
         self._clock = clock
         self._handlers = handlers
-        self._wakeup = asyncio.Event()
 
-    def wake(self) -> None:
-        """Look for deliveries now. Those of other processes are found within a second."""
-        self._wakeup.set()
-
-    async def run(self) -> None:
-        """Dispatch until cancelled, with one task per application, so that a slow Git server delays no other."""
-        tasks: dict[str, asyncio.Task[None]] = {}
-        try:
-            while True:
-                with suppress(TimeoutError):
-                    async with asyncio.timeout(_INTERVAL_S):
-                        await self._wakeup.wait()
-                self._wakeup.clear()
-                tasks = {app: task for app, task in tasks.items() if not task.done()}
-                with suppress(IarnetError):  # the store is unavailable
-                    for app in {each.app for each in await self._store.pushes.list_open_deliveries()} - tasks.keys():
-                        tasks[app] = asyncio.create_task(self._dispatch_logging(app))
-        finally:
-            for task in tasks.values():
-                task.cancel()
-            await asyncio.gather(*tasks.values(), return_exceptions=True)
+    @property
+    def controller(self) -> Controller:
+        """The controller that dispatches each application separately, so that a slow Git server delays no other."""
+        return Controller(
+            "push-dispatch", self._list_passes, scope="store", interval_s=_INTERVAL_S / 2, wake_on={"app"}
+        )
 
     async def dispatch(self, name: str) -> None:
         """Advance an application's open deliveries as far as possible without waiting. Raises `NotFound`."""
@@ -108,14 +88,15 @@ class PushDispatcher:
         if pushes and not is_locked:
             await self._deploy_newest(app, pushes)
 
-    async def _dispatch_logging(self, app: str) -> None:
-        try:
+    async def _list_passes(self) -> dict[str, KeyedPass]:
+        return {
+            each.app: partial(self._run_pass, each.app) for each in await self._store.pushes.list_open_deliveries()
+        }
+
+    async def _run_pass(self, app: str) -> float:
+        with suppress(NotFound):  # its deliveries were deleted with it
             await self.dispatch(app)
-        except NotFound:
-            return  # its deliveries were deleted with it
-        except Exception as error:  # the deliveries stay open, so they are tried again
-            log.warning("dispatching deliveries failed", app=app, problem=repr(error))
-            await asyncio.sleep(_ERROR_DELAY_S)
+        return _INTERVAL_S
 
     async def _find_deployment(self, delivery: Delivery) -> Deployment | None:
         """Return the deployment of a delivery, also if the node crashed before it could record the start."""

@@ -1,9 +1,8 @@
 """Polling of repositories, for nodes that a Git host cannot reach."""
 
 import asyncio
-import time
 from collections.abc import Awaitable, Callable, Sequence
-from contextlib import suppress
+from functools import partial
 
 import structlog
 
@@ -12,6 +11,7 @@ from iarnet.apps.push.refs import find_seen_commit
 from iarnet.errors import IarnetError
 from iarnet.models.app import App
 from iarnet.models.webhook import Delivery
+from iarnet.runtime.controllers import Controller, KeyedPass
 from iarnet.sources.base import SourceStore
 from iarnet.store.base import Clock, Store
 
@@ -36,27 +36,10 @@ class RepositoryPoller:
         self._clock = clock
         self._slots = asyncio.Semaphore(_MAX_CONCURRENT_POLLS)
 
-    async def run(self) -> None:
-        """Poll each repository at its interval until cancelled."""
-        polls: dict[str, tuple[float, asyncio.Task[None]]] = {}
-        try:
-            while True:
-                await asyncio.sleep(_INTERVAL_S)
-                with suppress(IarnetError):  # the store is unavailable
-                    triggers = await self._store.pushes.list_triggers()
-                    intervals = {each.app: each.poll_interval_s for each in triggers if each.poll_interval_s}
-                    now = time.monotonic()
-                    polls = {
-                        app: (started_at, task)
-                        for app, (started_at, task) in polls.items()
-                        if not task.done() or now - started_at < intervals.get(app, 0)
-                    }
-                    for app in intervals.keys() - polls.keys():
-                        polls[app] = now, asyncio.create_task(self._poll_logging(app))
-        finally:
-            for _, task in polls.values():
-                task.cancel()
-            await asyncio.gather(*(task for _, task in polls.values()), return_exceptions=True)
+    @property
+    def controller(self) -> Controller:
+        """The controller that polls each repository at its interval."""
+        return Controller("git-polling", self._list_passes, scope="store", interval_s=_INTERVAL_S, wake_on={"app"})
 
     async def poll(self, name: str) -> None:
         """Compare an application's ref with the commit at which it was last seen. Raises `NotFound`."""
@@ -76,11 +59,20 @@ class RepositoryPoller:
             delivery = Delivery(id=compute_delivery_id(key.encode()), app=trigger.app, source="poll", received_at=now)
             await self._store.pushes.add_delivery(delivery)
 
-    async def _poll_logging(self, app: str) -> None:
+    async def _list_passes(self) -> dict[str, KeyedPass]:
+        # A new interval is a new key, so it does not wait for the end of the old one.
+        return {
+            f"{each.app} every {interval_s:g} s": partial(self._run_pass, each.app, interval_s)
+            for each in await self._store.pushes.list_triggers()
+            if (interval_s := each.poll_interval_s)
+        }
+
+    async def _run_pass(self, app: str, interval_s: float) -> float:
         try:
             async with self._slots:
                 await self.poll(app)
                 for handler in self._handlers:
                     await handler(await self._store.apps.get(app))
-        except Exception as error:  # the next poll tries again
-            log.warning("polling a repository failed", app=app, problem=repr(error))
+        except IarnetError as error:  # an early retry would burden the Git host
+            log.warning("polling a repository failed", app=app, problem=error.message)
+        return interval_s

@@ -38,7 +38,7 @@ def check_temporal_isolation(machine: DoctorCheckContext) -> Iterator[DoctorChec
 
 
 def check_workflows(machine: DoctorCheckContext) -> Iterator[DoctorCheckResult]:
-    """Scan the embedded server's database, and ask a running node whether workflows can start."""
+    """Scan the embedded server's database, and ask a running node whether workflows and controllers work."""
     settings, name, fix = machine.settings, "workflows", "See the reason in the node's log."
     if not settings.temporal.address:
         fix += f" If it persists although the disk has space and the machine is not overloaded: {REBUILD_HINT}"
@@ -49,10 +49,13 @@ def check_workflows(machine: DoctorCheckContext) -> Iterator[DoctorCheckResult]:
             return
     with suppress(OSError, ValueError, KeyError, httpx.HTTPError):  # no node is running
         url = f"{settings.address_file.read_text().strip()}/api/health"
-        if (
-            httpx.get(url, timeout=CHECK_TIMEOUT_S, trust_env=False, verify=False).json()["checks"]["temporal"]
-            == "ok"
-        ):
+        health = httpx.get(url, timeout=CHECK_TIMEOUT_S, trust_env=False, verify=False).json()
+        if health["checks"]["temporal"] == "ok":
             yield DoctorCheckResult(name=name, state="ok", message="can start")
         else:
             yield DoctorCheckResult(name=name, state="fail", message="cannot start", fix=fix)
+        if failing := ", ".join(health["failing_controllers"]):
+            fix = "Search the node's log for `controller failed`, and remove the cause. They are retried."
+            yield DoctorCheckResult(name="controllers", state="fail", message=f"failing: {failing}", fix=fix)
+        else:
+            yield DoctorCheckResult(name="controllers", state="ok", message="none is failing")

@@ -19,6 +19,7 @@ from iarnet.data.resources.external import (
 from iarnet.data.resources.probes import PROBE_TIMEOUT_S, find_problem
 from iarnet.errors import IarnetError, InvalidConfig, InvalidUrl, NotFound
 from iarnet.models.managed_resource import ManagedResource, ResourceHealth
+from iarnet.runtime.controllers import Controller
 from iarnet.scheduling.queue.allocation_lifecycle import derive_status, get_terms
 from iarnet.secrets.base import SecretStore
 from iarnet.store.base import Clock, Store
@@ -32,7 +33,7 @@ log = structlog.get_logger()
 
 @dataclass
 class ResourceMonitor:
-    """Runs in every process that serves the API. It writes to the store only when a result has changed."""
+    """Runs in a process that serves the API. It writes to the store only when a result has changed."""
 
     store: Store
     secrets: SecretStore
@@ -40,14 +41,11 @@ class ResourceMonitor:
     clock: Clock
     _renew_at: dict[str, datetime] = field(default_factory=dict)
 
-    async def run(self, interval_s: float) -> None:
-        """Check all resources periodically, until cancelled."""
-        while True:
-            try:
-                await self.check_all()
-            except IarnetError as error:
-                log.warning("listing resources failed", problem=error.message)
-            await asyncio.sleep(interval_s)
+    def create_controller(self, interval_s: float) -> Controller:
+        """Return the controller that checks all resources."""
+        return Controller(
+            "resource-checks", self.check_all, scope="store", interval_s=interval_s, starts_at_once=True
+        )
 
     async def check_all(self) -> None:
         """Check the health of every resource with a URL, and renew the allocations that are due."""

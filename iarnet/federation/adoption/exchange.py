@@ -4,7 +4,6 @@ import asyncio
 from collections.abc import Collection
 from contextlib import suppress
 from dataclasses import dataclass, field
-from itertools import count
 
 import structlog
 from pydantic import ValidationError
@@ -28,9 +27,11 @@ from iarnet.models.control import (
 from iarnet.models.network import Member
 from iarnet.network.base import PeerMethods, SealingCredentials
 from iarnet.planning.drift import CHANGING_STATUSES
+from iarnet.runtime.controllers import IDLE_S, Controller
+from iarnet.runtime.local_health import loop_time
 
 _POLL_INTERVAL_S = 0.5
-_POLLS_PER_REVIEW = 60
+_REVIEW_INTERVAL_S = 30.0
 """How often a state is compared in full. A secret or a route can change without a change of its application."""
 _CALL_TIMEOUT_S = 10.0
 _RETRY_DELAY_S = 2.0
@@ -60,6 +61,7 @@ class RecordExchange:
         self.publishes = publishes
         self._publications: dict[tuple[str, str], _Publication] = {}
         self._reviewed: dict[str, App] = {}
+        self._review_at = 0.0
         self._slots = asyncio.Semaphore(_MAX_CONCURRENT_CALLS)
         self._yield_lock = asyncio.Lock()
 
@@ -144,23 +146,30 @@ class RecordExchange:
             if tasks := list(self._publications[key].sending.values()):
                 await asyncio.wait(tasks, timeout=_CALL_TIMEOUT_S)
 
-    async def run(self) -> None:
-        """Publish changes and resume interrupted work until cancelled."""
-        problem = ""
-        try:
-            for poll in count():
-                try:
-                    if credentials := self._context.host.get_credentials():
-                        await self._poll(credentials, reviews_all=poll % _POLLS_PER_REVIEW == 0)
-                    problem = ""
-                except Exception as error:
-                    if problem != (problem := repr(error)):
-                        log.warning("updating control records failed; retrying", problem=problem)
-                await asyncio.sleep(_POLL_INTERVAL_S)
-        finally:
-            for publication in self._publications.values():
-                for task in publication.sending.values():
-                    task.cancel()
+    @property
+    def controller(self) -> Controller:
+        """The controller that publishes changes and resumes interrupted work."""
+        return Controller(
+            "control-records",
+            self._run_pass,
+            scope="process",
+            interval_s=_POLL_INTERVAL_S,
+            wake_on={"app", "peer"},
+            starts_at_once=True,
+            close=self._cancel_deliveries,
+        )
+
+    async def _run_pass(self) -> float | None:
+        if reviews_all := self._review_at <= loop_time():
+            self._review_at = loop_time() + _REVIEW_INTERVAL_S
+        if credentials := self._context.host.get_credentials():
+            await self._poll(credentials, reviews_all=reviews_all)
+        return None if self._context.table.list_entries() else IDLE_S
+
+    async def _cancel_deliveries(self) -> None:
+        for publication in self._publications.values():
+            for task in publication.sending.values():
+                task.cancel()
 
     async def _poll(self, credentials: SealingCredentials, *, reviews_all: bool) -> None:
         for key in list(self._context.table.yielding):

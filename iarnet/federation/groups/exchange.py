@@ -30,6 +30,7 @@ from iarnet.models.group import (
 )
 from iarnet.models.network import LIVE_STATUSES, Member, PeerStatus
 from iarnet.network.base import NodeCredentials, PeerCalls
+from iarnet.runtime.controllers import IDLE_S, Controller
 from iarnet.runtime.local_health import loop_time
 from iarnet.scheduling.queue.group_queue import order_heads
 from iarnet.tasks.group_turns import GroupTurns
@@ -131,27 +132,25 @@ class GroupExchange:
         statuses = self._read_statuses()
         await asyncio.gather(*(send(id) for id in entry.record.members if statuses.get(id) == "alive"))
 
-    async def run(self) -> None:
-        """Take part in the joined groups until cancelled."""
-        problem = ""
-        try:
-            while True:
-                self._table.changed.clear()
-                try:
-                    await self._advance_groups()
-                    problem = ""
-                except Exception as error:
-                    if problem != (problem := repr(error)):
-                        log.warning("updating groups failed; retrying", problem=problem)
-                with suppress(TimeoutError):
-                    async with asyncio.timeout(self._timing.tick_s):
-                        await self._table.changed.wait()
-        finally:
-            for link in self._links.values():
-                if link.call:
-                    link.call.cancel()
+    @property
+    def controller(self) -> Controller:
+        """The controller that takes part in the joined groups."""
+        return Controller(
+            "groups",
+            self._advance_groups,
+            scope="process",
+            interval_s=self._timing.tick_s,
+            wakeup=self._table.changed,
+            starts_at_once=True,
+            close=self._cancel_calls,
+        )
 
-    async def _advance_groups(self) -> None:
+    async def _cancel_calls(self) -> None:
+        for link in self._links.values():
+            if link.call:
+                link.call.cancel()
+
+    async def _advance_groups(self) -> float | None:
         joined = [id for id, entry in self._table.entries.items() if entry.state == "member"]
         self._terms = {id: term for id, term in self._terms.items() if id in joined}
         for key, link in list(self._links.items()):
@@ -159,6 +158,7 @@ class GroupExchange:
                 del self._links[key]
         for id in joined:
             await self._advance(id)
+        return None if joined else IDLE_S
 
     async def _advance(self, group_id: str) -> None:
         credentials = self._host.get_credentials()

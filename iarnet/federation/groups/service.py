@@ -4,9 +4,7 @@ import asyncio
 from collections.abc import Awaitable, Callable, Mapping
 from typing import Literal
 
-import structlog
-
-from iarnet.errors import AlreadyExists, Conflict, Forbidden, IarnetError, NodeUnreachable, NotFound
+from iarnet.errors import AlreadyExists, Conflict, Forbidden, NodeUnreachable, NotFound
 from iarnet.federation.groups import records
 from iarnet.federation.groups.base import GroupHost, GroupTiming
 from iarnet.federation.groups.exchange import CALL_TIMEOUT_S, GroupExchange, parse_message, require_credentials
@@ -27,14 +25,13 @@ from iarnet.models.group import (
 )
 from iarnet.models.network import LIVE_STATUSES, Member, NodeInfo, PeerStatus
 from iarnet.network.base import NodeCredentials, PeerCalls, PeerMethods
+from iarnet.runtime.controllers import Controller
 from iarnet.store.base import Clock, Store
 from iarnet.tasks.dispatcher import TaskDispatcher
 
 MAX_INVITATIONS = 64
 MAX_INVITATIONS_PER_NODE = 8
 _JOIN_TIMEOUT_S = 25.0
-
-log = structlog.get_logger()
 
 
 class GroupService:
@@ -75,9 +72,13 @@ class GroupService:
         methods.add_call(JOIN_GROUP, self._answer_join, needs_remote_access=False)
         methods.add_call(UPDATE_GROUP, self._exchange.answer_update, needs_remote_access=False)
 
-    async def run(self) -> None:
-        """Take part in the groups, and keep their workflows informed, until cancelled. Load `table` first."""
-        await asyncio.gather(self._exchange.run(), self._announce_changes())
+    @property
+    def controllers(self) -> tuple[Controller, ...]:
+        """The controllers that take part in the groups and inform their workflows. Load `table` first."""
+        return (
+            self._exchange.controller,
+            Controller("group-notices", self._announce_changes, scope="process", interval_s=self._timing.tick_s),
+        )
 
     def list_groups(self) -> list[Group]:
         """Return the joined groups and the open invitations, ordered by name."""
@@ -231,15 +232,13 @@ class GroupService:
 
     async def _announce_changes(self) -> None:
         """Notify the workflows at most once per tick, which also bounds what a hostile member adds to a history."""
-        while True:
-            for group_id in sorted(self.table.unannounced):
-                self.table.unannounced.discard(group_id)
-                try:
-                    await self._notify(group_id)
-                except IarnetError as error:
-                    log.warning("notifying the workflow of a group failed", group=group_id, problem=error.message)
-                    self.table.unannounced.add(group_id)
-            await asyncio.sleep(self._timing.tick_s)
+        for group_id in sorted(self.table.unannounced):
+            self.table.unannounced.discard(group_id)
+            try:
+                await self._notify(group_id)
+            except Exception:
+                self.table.unannounced.add(group_id)
+                raise
 
     def _require_credentials(self) -> NodeCredentials:
         credentials = require_credentials(self._host)

@@ -1,16 +1,18 @@
 """Grouping and delivery of queued notifications, with retries (decision 0218)."""
 
-import asyncio
 from collections.abc import Sequence
+from contextlib import suppress
 from datetime import datetime, timedelta
+from functools import partial
 
 import structlog
 
-from iarnet.errors import IarnetError, StoreUnavailable
+from iarnet.errors import IarnetError, NotFound
 from iarnet.models.alert import Alert, DeliveryStatus, Notification, ReceiverRecord
 from iarnet.monitoring.alerts.receiver_urls import ALERTMANAGER_SCHEMES
 from iarnet.monitoring.alerts.sender import NotificationSender
 from iarnet.runtime import fault_injection
+from iarnet.runtime.controllers import Controller, KeyedPass
 from iarnet.store.base import Clock, Store
 
 MAX_ATTEMPTS = 30
@@ -63,20 +65,15 @@ class NotificationDispatcher:
         self._clock = clock
         self._group_wait = timedelta(seconds=group_wait_s)
 
-    async def run(self, interval_s: float) -> None:
-        """Look for due notifications at intervals, until cancelled."""
-        tasks: dict[str, asyncio.Task[None]] = {}
-        try:
-            while True:
-                await asyncio.sleep(interval_s)
-                tasks = {id: task for id, task in tasks.items() if not task.done()}
-                for record in await self._list_receivers():
-                    if (id := record.receiver.id) not in tasks:
-                        tasks[id] = asyncio.create_task(self._deliver_logging_errors(record))
-        finally:
-            for task in tasks.values():
-                task.cancel()
-            await asyncio.gather(*tasks.values(), return_exceptions=True)
+    def create_controller(self, interval_s: float) -> Controller:
+        """Return the controller that looks for each receiver's due notifications."""
+        return Controller(
+            "alert-delivery",
+            partial(self._list_passes, interval_s),
+            scope="store",
+            interval_s=interval_s,
+            wake_on={"alert"},
+        )
 
     async def deliver(self, record: ReceiverRecord) -> None:
         """Send what is due for a receiver, until nothing is or an attempt fails."""
@@ -84,19 +81,14 @@ class NotificationDispatcher:
         while await self._attempt(record):
             record = await receivers.get(receiver.project, receiver.name)
 
-    async def _list_receivers(self) -> list[ReceiverRecord]:
-        try:
-            return await self._store.alert_receivers.list_receivers()
-        except StoreUnavailable:
-            return []
+    async def _list_passes(self, interval_s: float) -> dict[str, KeyedPass]:
+        async def run_pass(project: str | None, name: str) -> float:
+            with suppress(NotFound):
+                await self.deliver(await self._store.alert_receivers.get(project, name))
+            return interval_s
 
-    async def _deliver_logging_errors(self, record: ReceiverRecord) -> None:
-        try:
-            await self.deliver(record)
-        except IarnetError as error:
-            log.warning("alert delivery interrupted", receiver=record.receiver.name, problem=error.message)
-        except Exception:
-            log.exception("alert delivery failed", receiver=record.receiver.name)
+        receivers = (record.receiver for record in await self._store.alert_receivers.list_receivers())
+        return {each.id: partial(run_pass, each.project, each.name) for each in receivers}
 
     async def _attempt(self, record: ReceiverRecord) -> bool:
         """Send one message if one is due, and return whether it has shortened the queue."""

@@ -1,20 +1,15 @@
 """The loop that evaluates the alert rules and queues their notifications (decision 0217)."""
 
-import asyncio
 from collections.abc import Callable
 
-import structlog
-
-from iarnet.errors import StoreUnavailable
 from iarnet.monitoring.alerts.evaluation import evaluate_rules, plan_notifications
 from iarnet.monitoring.alerts.rules import RuleSet
 from iarnet.monitoring.alerts.samples import Observer
 from iarnet.runtime import fault_injection
+from iarnet.runtime.controllers import Controller
 from iarnet.store.base import Store
 
 _EVENTS_PER_EVALUATION = 2000
-
-log = structlog.get_logger()
 
 
 class AlertEvaluator:
@@ -24,20 +19,13 @@ class AlertEvaluator:
         self._store = store
         self._observer = observer
         self._redact = redact
+        self._has_begun = False
 
-    async def run(self, interval_s: float) -> None:
-        """Evaluate at intervals, until cancelled."""
-        # At first only the position in the event log is fixed, because a starting node has more urgent work.
-        step = self._begin
-        while True:
-            try:
-                await step()
-            except StoreUnavailable as error:
-                log.debug("alert evaluation postponed", problem=error.message)
-            except Exception:
-                log.exception("alert evaluation failed")
-            step = self.evaluate
-            await asyncio.sleep(interval_s)
+    def create_controller(self, interval_s: float) -> Controller:
+        """Return the controller that evaluates the rules. Each process knows only its own host and controllers."""
+        return Controller(
+            "alert-evaluation", self._run_pass, scope="process", interval_s=interval_s, starts_at_once=True
+        )
 
     async def evaluate(self) -> None:
         """Evaluate all rules once, and store the alerts, their notifications and the last event ID together."""
@@ -59,5 +47,7 @@ class AlertEvaluator:
         if await store.alerts.save_state(state, event_id, records, notifications) and notifications:
             fault_injection.crash_if_fault_armed("alert.queued")
 
-    async def _begin(self) -> None:
-        await self._store.alerts.load_state()
+    async def _run_pass(self) -> None:
+        # At first only the position in the event log is fixed, because a starting node has more urgent work.
+        await (self.evaluate() if self._has_begun else self._store.alerts.load_state())
+        self._has_begun = True

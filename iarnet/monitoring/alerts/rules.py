@@ -42,6 +42,7 @@ BUILTIN_RULES = (
         "See `iarnet domains ls`.",
     ),
     _build_rule("component-down", "critical", _above("down_replicas", 0), "See `iarnet status` and `iarnet logs`."),
+    _build_rule("controller-failing", "warning", _above("controller_failing", 0), "See the node's log."),
     _build_rule(
         "crash-loop",
         "critical",

@@ -15,6 +15,7 @@ from iarnet.monitoring.alerts.anomalies import DAY_S, HOUR_S, RECENT_STEP_S, Bas
 from iarnet.monitoring.alerts.evaluation import Observation, Sample
 from iarnet.monitoring.alerts.rules import RuleSet
 from iarnet.planning.drift import CHANGING_STATUSES
+from iarnet.runtime.controllers import ControllerStatus
 from iarnet.store.base import Clock, Store
 
 MeasureHost = Callable[[], Awaitable[tuple[HostInfo, HostUsage]]]
@@ -36,12 +37,20 @@ class Observer:
     """Collects what one evaluation needs. It caches the baselines of anomaly rules."""
 
     def __init__(
-        self, store: Store, node: str, clock: Clock, *, measure_host: MeasureHost, shares_store: bool = False
+        self,
+        store: Store,
+        node: str,
+        clock: Clock,
+        *,
+        measure_host: MeasureHost,
+        list_controllers: Callable[[], Sequence[ControllerStatus]] = tuple,
+        shares_store: bool = False,
     ) -> None:
         self._store = store
         self._node = node
         self._clock = clock
         self._measure_host = measure_host
+        self._list_controllers = list_controllers
         self._shares_store = shares_store
         self._baselines: dict[str, tuple[datetime, _Baselines]] = {}
 
@@ -67,6 +76,7 @@ class Observer:
             *(_sample_provider(each) for each in providers if not each.is_advertised),
             *await self._sample_peers(),
             *await self._sample_host(),
+            *(_sample_controller(each, self._node) for each in self._list_controllers()),
         ]
         projects = {name: app.project for name, app in apps.items()}
         node = self._node if self._shares_store else None
@@ -200,6 +210,11 @@ def _sample_receiver(record: ReceiverRecord) -> Sample:
     receiver, status = record.receiver, record.status
     target = AlertTarget(project=receiver.project, subject=receiver.name)
     return Sample("receiver_failures", target, status.failures, status.error)
+
+
+def _sample_controller(status: ControllerStatus, node: str) -> Sample:
+    summary = f"the controller {'keeps failing' if status.is_failing else 'works'}"
+    return Sample("controller_failing", AlertTarget(node=node, subject=status.name), int(status.is_failing), summary)
 
 
 def _sample_provider(state: ProviderState) -> Sample:

@@ -1,6 +1,7 @@
 """Serves this node's usage records to its borrowers, and copies those that owners keep of it (decision 0176)."""
 
 import asyncio
+from functools import partial
 
 import structlog
 from pydantic import ValidationError
@@ -9,6 +10,7 @@ from iarnet.errors import IarnetError, InvalidInput, ProviderRefused
 from iarnet.models.cost import RecordPage, RecordQuery, to_milliseconds
 from iarnet.models.network import Member
 from iarnet.network.base import PeerCalls, PeerMethods
+from iarnet.runtime.controllers import Controller
 from iarnet.store.base import Clock, Store
 
 METHOD = "usage.records"
@@ -41,15 +43,11 @@ class RecordExchange:
         """Offer members their records, also after this node has stopped lending."""
         methods.add_call(METHOD, self._serve, needs_remote_access=False)
 
-    async def run(self, node_id: str) -> None:
-        """Fetch records periodically until cancelled."""
-        while True:
-            await asyncio.sleep(_INTERVAL_S)
-            try:
-                await self.fetch_pending(node_id)
-                self._failing.discard("")
-            except Exception as error:
-                self._report_problem("", repr(error))
+    def create_controller(self, node_id: str) -> Controller:
+        """Return the controller that fetches the records of the node with this ID."""
+        return Controller(
+            "usage-records", partial(self.fetch_pending, node_id), scope="process", interval_s=_INTERVAL_S
+        )
 
     async def fetch_pending(self, node_id: str) -> None:
         """Fetch from each live owner whose records may have changed. One that fails is asked again the next time."""

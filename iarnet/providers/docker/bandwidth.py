@@ -1,10 +1,9 @@
 """Bandwidth limits: a token bucket on each end of a container's virtual Ethernet pair (decision 0170)."""
 
 import asyncio
+import math
 from typing import Any
 from weakref import WeakValueDictionary
-
-import structlog
 
 from iarnet.errors import IarnetError
 from iarnet.models.container import MAX_BANDWIDTH_BPS, MIN_BANDWIDTH_BPS
@@ -13,11 +12,10 @@ from iarnet.providers.docker.names import DockerNames, bridge_name
 from iarnet.providers.docker.netlink import NetlinkChange, NetlinkClient
 from iarnet.providers.docker.traffic_control import build_token_bucket
 from iarnet.providers.docker_engine.client import DockerEngineClient
+from iarnet.runtime.controllers import Controller, run_controllers
 
 _INTERFACE = "eth0"
 _RETRY_INTERVAL_S = 5.0
-
-_log = structlog.get_logger(__name__)
 
 
 class BandwidthLimiter:
@@ -65,15 +63,21 @@ class BandwidthLimiter:
 
     async def run(self) -> None:
         """Throttle the running containers now and after each `notify_started`, until canceled."""
-        while True:
-            self._is_outdated.clear()
-            try:
-                await self._ensure_all()
-            except IarnetError as error:
-                _log.warning("bandwidth limit not applied; retrying", problem=error.message)
-                await asyncio.sleep(_RETRY_INTERVAL_S)
-            else:
-                await self._is_outdated.wait()
+
+        async def throttle() -> float:
+            await self._ensure_all()
+            return math.inf
+
+        await run_controllers(
+            Controller(
+                "bandwidth-limits",
+                throttle,
+                scope="process",
+                interval_s=_RETRY_INTERVAL_S,
+                wakeup=self._is_outdated,
+                starts_at_once=True,
+            )
+        )
 
     async def _ensure_all(self) -> None:
         filters = {"label": [BANDWIDTH_LABEL, NAME_LABEL, f"{OWNER_LABEL}={self._names.owner}"]}

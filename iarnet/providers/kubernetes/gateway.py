@@ -38,6 +38,7 @@ from iarnet.providers.kubernetes.services import find_node_address
 from iarnet.providers.kubernetes.traffic_admission import admit_pods, wait_until_routed
 from iarnet.providers.kubernetes.traffic_manifests import Backend, TrafficManifests, find_domain_service
 from iarnet.providers.kubernetes.traffic_objects import TrafficObjects, watch_traffic_objects
+from iarnet.runtime.controllers import Controller, run_controllers
 from iarnet.store.base import Store
 
 LOAD_BALANCER_TIMEOUT_S = 100.0
@@ -194,7 +195,9 @@ class KubernetesGateway:
     async def run(self) -> None:
         """Restore the objects that others change or delete, until canceled. An unused cluster is not watched."""
         applied: dict[str, object] = {}
-        while True:
+
+        async def restore() -> float:
+            nonlocal applied
             try:
                 # The store has no record of the load balancers of stopped apps.
                 if not (stored := await self._list_apps()) and self._cluster.options.service_type == "NodePort":
@@ -208,7 +211,13 @@ class KubernetesGateway:
                     applied = {}  # the node behind the published address may be gone
             except IarnetError as error:
                 log.debug("traffic objects not checked", provider=self._provider_id, problem=error.message)
-                await asyncio.sleep(_RETRY_DELAY_S if error.retryable else _RECHECK_INTERVAL_S)
+                return _RETRY_DELAY_S if error.retryable else _RECHECK_INTERVAL_S
+            return 0
+
+        name = f"traffic-objects/{self._provider_id}"
+        await run_controllers(
+            Controller(name, restore, scope="process", interval_s=_RETRY_DELAY_S, starts_at_once=True)
+        )
 
     async def _await_change(self, objects: TrafficObjects, versions: object) -> bool:
         try:

@@ -1,13 +1,11 @@
 """Keeps the pull secrets of existing pods up to date, because Kubernetes pulls again when it replaces a pod."""
 
-import asyncio
 import json
 from base64 import b64decode, b64encode
 from contextlib import suppress
+from functools import partial
 
-import structlog
-
-from iarnet.errors import IarnetError, NotFound
+from iarnet.errors import NotFound
 from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.providers.kubernetes import kinds
 from iarnet.providers.kubernetes.cluster import Cluster
@@ -15,23 +13,15 @@ from iarnet.providers.kubernetes.kinds import Object
 from iarnet.providers.kubernetes.names import CREDENTIAL_ANNOTATION
 from iarnet.providers.kubernetes.pod_data import PULL_SECRET_KEY
 from iarnet.providers.registries.credentials import RegistryCredentials, format_docker_config
+from iarnet.runtime.controllers import Controller, run_controllers
 
 _INTERVAL_S = 10.0
-
-log = structlog.get_logger(__name__)
 
 
 async def maintain_pull_secrets(cluster: Cluster, credentials: RegistryCredentials) -> None:
     """Refresh the pull secrets until canceled. The store is polled, because another process may handle a login."""
-    problem = ""
-    while True:
-        await asyncio.sleep(_INTERVAL_S)
-        try:
-            await refresh_pull_secrets(cluster, credentials)
-            problem = ""
-        except IarnetError as error:
-            if problem != (problem := error.message):
-                log.warning("pull secrets not refreshed; retrying", provider=cluster.provider_id, problem=problem)
+    name, refresh = f"pull-secrets/{cluster.provider_id}", partial(refresh_pull_secrets, cluster, credentials)
+    await run_controllers(Controller(name, refresh, scope="process", interval_s=_INTERVAL_S))
 
 
 async def refresh_pull_secrets(cluster: Cluster, credentials: RegistryCredentials) -> None:

@@ -5,8 +5,8 @@ from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
+from functools import partial
 from ipaddress import IPv4Address
-from itertools import count
 
 import structlog
 from pydantic import ValidationError
@@ -35,6 +35,8 @@ from iarnet.providers.capabilities import (
     require_native_services,
     require_network_lookup,
 )
+from iarnet.runtime.controllers import Controller, KeyedPass
+from iarnet.runtime.local_health import loop_time
 from iarnet.store.base import Store
 from iarnet.traffic.firewall.client_providers import ClientProviders, StartChange
 from iarnet.traffic.firewall.layout import AppLayout, load_layout
@@ -43,7 +45,7 @@ from iarnet.traffic.gateway.noop import NoopGateway
 
 _POLL_INTERVAL_S = 0.5
 _RETRY_DELAY_S = 2.0
-_POLLS_PER_REVIEW = 60
+_REVIEW_INTERVAL_S = 30.0
 _REFRESH_TIMEOUT_S = 30.0
 
 log = structlog.get_logger(__name__)
@@ -101,7 +103,7 @@ class FirewallController:
         self._local_id = local_id
         self._locks: dict[str, asyncio.Lock] = defaultdict(asyncio.Lock)
         self._filters: dict[str, dict[str, object]] = defaultdict(dict)
-        self._observed: dict[str, int] = {}
+        self._observed: dict[str, tuple[int, float]] = {}
         self._clients: ClientProviders | None = None
         self._targets: dict[str, set[str]] = defaultdict(set)
 
@@ -140,25 +142,17 @@ class FirewallController:
                 if error := (await self._apply(spec.app, provider_id, provider)).get(egress[0].id):
                     raise error
 
-    async def run(self) -> None:
-        """Follow the rules and the traffic configuration until canceled. One provider never delays another."""
-        tasks: dict[str, asyncio.Task[None]] = {}
-        try:
-            for poll in count():
-                if poll % _POLLS_PER_REVIEW == 0:
-                    self._observed.clear()
-                with suppress(IarnetError):  # the store reports its outages
-                    version = await self._store.traffic.get_version()
-                    providers = {self._local_id: None} | {each.info.id: each for each in self._providers.all()}
-                    for id, provider in providers.items():
-                        is_idle = id not in tasks or tasks[id].done()
-                        if is_idle and self._observed.get(id) != version:
-                            self._observed[id] = version
-                            tasks[id] = asyncio.create_task(self._apply_all(id, provider))
-                await asyncio.sleep(_POLL_INTERVAL_S)
-        finally:
-            for task in tasks.values():
-                task.cancel()
+    @property
+    def controller(self) -> Controller:
+        """The controller that follows the rules and the traffic configuration. One provider never delays another."""
+        return Controller(
+            "firewall",
+            self._list_passes,
+            scope="process",
+            interval_s=_POLL_INTERVAL_S,
+            wake_on={"app", "provider"},
+            starts_at_once=True,
+        )
 
     async def _open_path(self, rule: FirewallRule, provider: Provider) -> None:
         """Apply an `allow-app` rule on a provider of its source. It has no effect while its target is stopped."""
@@ -178,18 +172,20 @@ class FirewallController:
         if error:
             raise error
 
-    async def _apply_all(self, provider_id: str, provider: Provider | None) -> None:
-        """Apply the rules of all applications on a provider. After a failure, have the next poll try again."""
-        if provider and not provider.info.runs_containers:
-            return
-        try:
-            is_complete = await self._try_all(provider_id, provider)
-        except IarnetError as error:
-            log.debug("firewall rules not read", provider=provider_id, problem=error.message)
-            is_complete = False
-        if not is_complete:
-            await asyncio.sleep(_RETRY_DELAY_S)
-            self._observed.pop(provider_id, None)
+    async def _list_passes(self) -> dict[str, KeyedPass]:
+        firewall = self._store.firewall
+        if not (await firewall.list_rules() or await firewall.list_states() or any(self._targets.values())):
+            return {}
+        providers = {self._local_id: None} | {p.info.id: p for p in self._providers.all() if p.info.runs_containers}
+        return {id: partial(self._apply_all, id, provider) for id, provider in providers.items()}
+
+    async def _apply_all(self, provider_id: str, provider: Provider | None) -> float:
+        """Apply the rules of all applications on a provider after a change, a failure, or the review interval."""
+        current = await self._store.traffic.get_version(), loop_time() // _REVIEW_INTERVAL_S
+        if self._observed.get(provider_id) != current and not await self._try_all(provider_id, provider):
+            return _RETRY_DELAY_S
+        self._observed[provider_id] = current
+        return _POLL_INTERVAL_S
 
     async def _try_all(self, provider_id: str, provider: Provider | None) -> bool:
         firewall = self._store.firewall

@@ -3,7 +3,7 @@
 import asyncio
 from collections.abc import Callable, Collection, Mapping
 from contextlib import suppress
-from itertools import count
+from functools import partial
 from weakref import WeakValueDictionary
 
 import structlog
@@ -14,6 +14,8 @@ from iarnet.models.plan import Plan
 from iarnet.models.provider import ProviderState
 from iarnet.models.traffic import Endpoint
 from iarnet.models.tunnels import AppTunnels, Participant, TunnelGateway
+from iarnet.runtime.controllers import Controller, KeyedPass
+from iarnet.runtime.local_health import loop_time
 from iarnet.store.base import Store
 from iarnet.traffic.gateway.base import Gateway, GatewayRelays
 from iarnet.traffic.gateway.endpoint_waits import EndpointWaiter
@@ -27,7 +29,7 @@ _POD_REFRESH_TIMEOUT_S = 30.0
 _HEALTH_TIMEOUT_S = 15.0
 _VACATED_HEALTH_TIMEOUT_S = 3.0
 _POLL_INTERVAL_S = 0.5
-_POLLS_PER_DESCRIPTION = 10
+_DESCRIPTION_INTERVAL_S = 5.0
 
 log = structlog.get_logger()
 
@@ -56,7 +58,7 @@ class GatewayMesh:
         self._affected: set[str] | None = None
         self._outdated: set[str] = set()
         self._observed: object = None
-        self._problems: dict[str, str] = {}
+        self._describe_at: dict[str, float] = {}
 
     async def connect(self, app: str, provider_id: str, *, strict: bool) -> None:
         """Update an app's participants after its services on a provider have changed.
@@ -109,30 +111,25 @@ class GatewayMesh:
             *map(drain, _list_reachable(await self._get_mesh(endpoint.app)) - {endpoint.provider_id})
         )
 
-    async def run(self) -> None:
-        """Follow lost providers and changed addresses, and let outdated gateways catch up, until cancelled.
+    @property
+    def controller(self) -> Controller:
+        """The controller that follows lost providers and changed addresses. A gateway that hangs delays no other."""
+        return Controller(
+            "gateway-mesh",
+            self._list_passes,
+            scope="process",
+            interval_s=_POLL_INTERVAL_S,
+            expected_errors=(IarnetError,),
+        )
 
-        Each gateway has a task of its own, so one that hangs delays no other.
-        """
-        tasks: dict[str, asyncio.Task[None]] = {}
-        try:
-            for poll in count():
-                await asyncio.sleep(_POLL_INTERVAL_S)
-                gateways = self.list_gateways()
-                if gateways.keys() <= {self._local_id} and self._affected == set() and not self._outdated:
-                    continue
-                try:
-                    await self._observe(gateways.keys())
-                except IarnetError as error:
-                    self._report("", error)
-                self._outdated &= gateways.keys()
-                describes = poll % _POLLS_PER_DESCRIPTION == 0
-                for id in gateways.keys() & (self._outdated | ((self._affected or set()) if describes else set())):
-                    if id not in tasks or tasks[id].done():
-                        tasks[id] = asyncio.create_task(self._catch_up(id, gateways[id]))
-        finally:
-            for task in tasks.values():
-                task.cancel()
+    async def _list_passes(self) -> dict[str, KeyedPass]:
+        gateways = self.list_gateways()
+        if gateways.keys() <= {self._local_id} and self._affected == set() and not self._outdated:
+            return {}
+        await self._observe(gateways.keys())
+        self._outdated &= gateways.keys()
+        due = {id for id in self._affected or () if self._describe_at.get(id, 0) <= loop_time()}
+        return {id: partial(self._catch_up, id, gateways[id]) for id in gateways.keys() & (self._outdated | due)}
 
     def _lock(self, app: str) -> asyncio.Lock:
         return self._locks.setdefault(app, asyncio.Lock())
@@ -163,15 +160,13 @@ class GatewayMesh:
     async def _catch_up(self, provider_id: str, gateway: Gateway) -> None:
         """Apply the stored configuration, then record how the gateway is reached now."""
         self._outdated.discard(provider_id)
+        self._describe_at[provider_id] = loop_time() + _DESCRIPTION_INTERVAL_S
         try:
             await gateway.refresh()
             await self._describe_again(provider_id, gateway)
-        except IarnetError as error:
+        except Exception:
             self._outdated.add(provider_id)
-            self._report(provider_id, error)
-            await asyncio.sleep(_POLL_INTERVAL_S)
-        else:
-            self._problems.pop(provider_id, None)
+            raise
 
     async def _describe_again(self, provider_id: str, gateway: Gateway) -> None:
         traffic, description = self._store.traffic, None
@@ -182,11 +177,6 @@ class GatewayMesh:
                 if description is None or _has_gateway_pods(states.get(provider_id)):
                     description = await gateway.describe_tunnel(app)
                 await self._update(app, {provider_id: description})
-
-    def _report(self, provider_id: str, error: IarnetError) -> None:
-        if self._problems.get(provider_id) != error.message:
-            log.warning("gateway is out of date; retrying", provider=provider_id, problem=error.message)
-        self._problems[provider_id] = error.message
 
     async def _select_providers(self, app: str, states: Mapping[str, ProviderState]) -> set[str]:
         """Return the providers whose gateways take part in an app, or none if it needs no tunnels."""

@@ -8,8 +8,9 @@ from typing import TYPE_CHECKING
 
 import structlog
 
-from iarnet.errors import Conflict, IarnetError, InvalidUrl, PrerequisiteMissing
+from iarnet.errors import Conflict, InvalidUrl, PrerequisiteMissing
 from iarnet.models.service_registry import Origin, ServiceEndpoint, ServiceId
+from iarnet.runtime.controllers import IDLE_S, Controller
 from iarnet.store.base import Clock
 from iarnet.store.interfaces.services import ServiceRepository
 from iarnet.traffic.service_registry.address_policy import RESOLVE_TIMEOUT_S, AddressPolicy
@@ -27,7 +28,6 @@ if TYPE_CHECKING:
     from iarnet.traffic.service_registry.gateway import ServiceGateway
 
 _INTERVAL_S = 1.0
-_IDLE_INTERVAL_S = 5.0
 _DNS_WAIT_S = 0.5
 _KEEP_CALLED_S = 2 * DEFAULT_TIMEOUT_S
 _HEALTH_MESSAGES = {"unhealthy": "It fails its health check.", "ejected": "Its circuit breaker is open."}
@@ -67,6 +67,7 @@ class GatewayController:
         self._secrets_key = secrets_key
         self._gateway: ServiceGateway | None = None
         self._lock = asyncio.Lock()
+        self._loaded = asyncio.Event()
         self._is_closed = False
         self._called_at: dict[ServiceId, float] = {}
         self._upstreams: dict[ServiceId, Upstream] = {}
@@ -74,21 +75,29 @@ class GatewayController:
         self._health: HealthReport = {}
         self._announced: set[tuple[str, object]] = set()
 
-    async def run(self, *, may_be_running: bool = False) -> None:
-        """Apply changes and read health until cancelled. With `may_be_running`, adopt or stop an earlier Envoy."""
-        last_error = ""
-        while True:
+    def create_controller(self, *, may_be_running: bool) -> Controller:
+        """Return the controller that applies changes and reads health. It adopts or stops an earlier Envoy."""
+
+        async def reconcile() -> float | None:
             try:
                 if may_be_running:
                     async with self._lock:
                         await self._load_gateway()
                 await self.sync()
-                last_error = ""
-            except (IarnetError, OSError) as error:
-                if str(error) != last_error:
-                    log.warning("updating the service gateway failed", problem=str(error))
-                last_error, self._health = str(error), {}
-            await asyncio.sleep(_INTERVAL_S if self._upstreams or last_error else _IDLE_INTERVAL_S)
+            except Exception:
+                self._health = {}
+                raise
+            return None if self._gateway else IDLE_S
+
+        return Controller(
+            "service-gateway",
+            reconcile,
+            scope="process",
+            interval_s=_INTERVAL_S,
+            wake_on={"service"},
+            wakeup=self._loaded,
+            starts_at_once=True,
+        )
 
     async def aclose(self, *, keep_direct_calls: bool) -> None:
         """Stop the gateway, unless a service is exposed and `keep_direct_calls` is set."""
@@ -152,7 +161,9 @@ class GatewayController:
         return hmac.new(self._secrets_key, f"iarnet service key\0{service}\0{salt}".encode(), "sha256").hexdigest()
 
     async def _load_gateway(self) -> "ServiceGateway":
-        self._gateway = self._gateway or await self._create_gateway()
+        if self._gateway is None:
+            self._gateway = await self._create_gateway()
+            self._loaded.set()
         return self._gateway
 
     async def _load_upstreams(self) -> list[Upstream]:

@@ -19,8 +19,8 @@ pytestmark = [pytest.mark.e2e, pytest.mark.slow]
 
 RUN_CONTAINER = """
 import contextlib, pathlib, subprocess, sys
-from cluster.engines import create_engine
-from cluster.hosts import Internet
+from tools.cluster.engines import create_engine
+from tools.cluster.hosts import Internet
 
 with contextlib.ExitStack() as stack:
     host = Internet(stack).add_host()

@@ -367,7 +367,11 @@ async def shop(node: ServedApi) -> ServedApi:
 
 
 async def test_healthy_node_reports_ok(node: ServedApi) -> None:
-    assert await node.get("/api/health") == {"status": "ok", "checks": {"store": "ok", "temporal": "ok"}}
+    assert await node.get("/api/health") == {
+        "status": "ok",
+        "checks": {"store": "ok", "temporal": "ok"},
+        "failing_controllers": [],
+    }
 
 
 async def test_create_stores_and_imports_app(node: ServedApi) -> None:

@@ -54,6 +54,7 @@ from iarnet.network.loopback import LoopbackCalls
 from iarnet.providers.builds.inputs import open_build_inputs
 from iarnet.providers.builds.unavailable_builder import UnavailableImageBuilder
 from iarnet.providers.registry import ProviderRegistry
+from iarnet.runtime.controllers import run_controllers
 from iarnet.secrets.encrypted_store import EncryptedSecretStore
 from iarnet.sources.base import CommitRequest
 from iarnet.sources.code_repository import GitCodeRepository
@@ -434,7 +435,7 @@ async def test_returning_origin_yields_and_gets_the_name_back_after_the_deletion
     await origin.member.stop()
     await wait_until(lambda: any(peer.status == "dead" for peer in network.admin.list_peers()))
     await network.admin.adopt()
-    exchange = asyncio.create_task(network.admin.exchange.run())
+    exchange = asyncio.create_task(run_controllers(network.admin.exchange.controller))
 
     await origin.member.start()
 

@@ -30,6 +30,7 @@ from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.providers.peer.dispatcher import register_provider_methods
 from iarnet.providers.peer.reservations import PeerReservations
 from iarnet.providers.registry import ProviderRegistry
+from iarnet.runtime.controllers import ControllerRunner
 from iarnet.scheduling.queue.task_graph import expand_submission
 from iarnet.secrets.encrypted_store import EncryptedSecretStore
 from iarnet.store.sql import SqlStore
@@ -38,7 +39,6 @@ from tests.support.network.member_credentials import now
 from tests.support.network.members import RunningMember, create_members, wait_until
 from tests.support.stores import new_store
 from tests.workflows.owner_node import until
-from workers.process.grpc_server import run_in_background
 from workers.wiring.sharing import create_sharing_policy
 from workers.wiring.tasks import create_task_policy
 
@@ -80,8 +80,9 @@ class Node:
         self.groups = GroupService(self.store, self.dispatcher, self, self, self._reconcile, clock=now, timing=timing)
         await self.groups.table.load()
         self.groups.register(self.member.methods)
-        for work in (self.dispatcher.run(), self.groups.run()):
-            await self._running.enter_async_context(run_in_background(work, self.name))
+        await self._running.enter_async_context(
+            ControllerRunner().run(*self.dispatcher.controllers, *self.groups.controllers)
+        )
 
     async def stop(self) -> None:
         await self._running.aclose()

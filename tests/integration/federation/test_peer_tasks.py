@@ -20,6 +20,7 @@ from iarnet.providers.peer.codec import encode_error, encode_result
 from iarnet.providers.peer.methods import ReservationResult
 from iarnet.providers.peer.reservations import PeerReservations
 from iarnet.providers.registry import ProviderRegistry
+from iarnet.runtime.controllers import run_controllers
 from iarnet.scheduling.queue.task_graph import expand_submission
 from iarnet.scheduling.queue.task_lifecycle import request_stop
 from iarnet.secrets.encrypted_store import EncryptedSecretStore
@@ -124,7 +125,7 @@ async def test_refused_task_waits_at_the_owner_without_asking_again(borrower: Bo
     has_room = asyncio.Event()
     refusals = borrower.forge("reserve_task", encode_error(InsufficientCapacity("It is full.")))
     borrower.forge("wait_for_capacity", encode_result(None), has_room)
-    dispatching = asyncio.create_task(borrower.runner.dispatcher.run())
+    dispatching = asyncio.create_task(run_controllers(*borrower.runner.dispatcher.controllers))
     try:
         await borrower.wait_for("queued", "lender: It is full.")
         for _ in range(3):

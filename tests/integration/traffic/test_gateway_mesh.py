@@ -18,6 +18,7 @@ from iarnet.models.provider import ProviderCapabilities, ProviderHealth, Provide
 from iarnet.models.resources import Capacity, Resources
 from iarnet.models.traffic import Service
 from iarnet.models.tunnels import TunnelAddress
+from iarnet.runtime.controllers import run_controllers
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from iarnet.store.sql import SqlStore
 from iarnet.traffic.gateway import mesh as mesh_module
@@ -128,7 +129,7 @@ async def providers(tmp_path: Path) -> AsyncIterator[Providers]:
         await store.apps.create("shop", GIT)
         made = Providers(store, tmp_path, stack)
         await asyncio.gather(*map(made.start, ADDRESSES))
-        stack.callback(asyncio.create_task(made.mesh.run()).cancel)
+        stack.callback(asyncio.create_task(run_controllers(made.mesh.controller)).cancel)
         yield made
 
 

@@ -10,6 +10,7 @@ import pytest
 
 from iarnet.errors import InvalidInput
 from iarnet.models.tunnels import TunnelAddress, TunnelGateway
+from iarnet.runtime.controllers import Controller, run_controllers
 from iarnet.traffic.gateway.envoy.process import local
 from iarnet.traffic.gateway.envoy.process.paths import prepare_envoy_paths
 from iarnet.traffic.gateway.tunnels.relays import RelayNetwork, RelayRequest, Relays
@@ -102,7 +103,9 @@ async def test_a_relay_is_restarted_and_drops_a_revoked_member(sites: Sites) -> 
     os.kill(process.pid, signal.SIGKILL)
     await eventually(is_unreachable, WITHIN_S)
     with hub.site.host.enter():
-        running = asyncio.create_task(hub.relays.run())
+        running = asyncio.create_task(
+            run_controllers(Controller("relays", hub.relays.maintain, scope="process", interval_s=0.5))
+        )
         try:
             await eventually(is_reachable, 3 * WITHIN_S)
             assert await post(hub.site) == "hidden"

@@ -17,6 +17,7 @@ import pytest
 from iarnet.config.settings import Settings
 from iarnet.errors import AlreadyExists, InvalidUrl, PortTaken, ServiceError, ServiceTimeout, ServiceUnavailable
 from iarnet.models.service_registry import ServiceEntry, ServiceId, ServiceSpec
+from iarnet.runtime.controllers import ControllerRunner
 from iarnet.store.sql import SqlStore
 from iarnet.traffic.gateway.envoy.process.local import find_envoy, stop_envoy
 from iarnet.traffic.gateway.envoy.process.paths import prepare_envoy_paths
@@ -43,7 +44,7 @@ class Site:
     def open(self, listen_addr: str = "127.0.0.1:0", **more: Any) -> AbstractAsyncContextManager[ServiceRegistry]:
         values = {"data_dir": self.directory, "service_gateway": {"listen_addr": listen_addr}}
         settings = Settings.model_validate(values | {"gateway": {"threads": 1}} | more)
-        return open_service_registry(settings, self.store, self.clock)
+        return open_service_registry(settings, self.store, ControllerRunner(self.store), self.clock)
 
     async def find_envoy(self) -> psutil.Process | None:
         envoy = await find_envoy(prepare_envoy_paths(self.directory / "services"))

@@ -137,7 +137,11 @@ async def test_accepts_same_origin(anonymous_client: httpx.AsyncClient, host: st
 
 async def test_health_accepts_any_host(anonymous_client: httpx.AsyncClient) -> None:
     response = await anonymous_client.get("/api/health", headers={"Host": "10.0.0.7:8083"})
-    assert response.json() == {"status": "degraded", "checks": {"store": "ok", "temporal": "unreachable"}}
+    assert response.json() == {
+        "status": "degraded",
+        "checks": {"store": "ok", "temporal": "unreachable"},
+        "failing_controllers": [],
+    }
     assert response.status_code == 503
 
 

@@ -20,6 +20,7 @@ from iarnet.providers.docker.factory import DockerOptions
 from iarnet.providers.kubernetes.credentials import ServiceAccount
 from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.providers.registry import ProviderRegistry
+from iarnet.runtime.controllers import ControllerRunner
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from iarnet.store.sql import SqlStore
 from iarnet.traffic.gateway.noop import NoopGateway
@@ -121,11 +122,11 @@ async def test_provider_is_not_attached_until_its_watch_starts(node: SupervisorH
 async def test_retries_remote_provider_with_its_gateway(node: SupervisorHarness) -> None:
     await node.store.providers.register(UNREACHABLE_REGISTRATION)
     with pytest.raises(RPCError):
-        async with node.supervisor.supervise():
+        async with node.supervisor.supervise(ControllerRunner()):
             pass
     assert (node.ids(), dict(node.remotes.list_gateways())) == ([], {})
     node.temporal.unavailable = False
-    async with node.supervisor.supervise():
+    async with node.supervisor.supervise(ControllerRunner()):
         assert (node.ids(), list(node.remotes.list_gateways())) == (["far"], ["far"])
     assert node.temporal.started == ["provider.far"]
 
@@ -133,9 +134,9 @@ async def test_retries_remote_provider_with_its_gateway(node: SupervisorHarness)
 async def test_node_without_stable_name_leaves_provider_to_others(node: SupervisorHarness) -> None:
     node.temporal.unavailable = False
     await node.store.providers.register(UNREACHABLE_REGISTRATION)
-    async with replace(node.supervisor, shares_store=True, can_own_providers=False).supervise():
+    async with replace(node.supervisor, shares_store=True, can_own_providers=False).supervise(ControllerRunner()):
         assert (node.ids(), await node.store.providers.list_states()) == ([], [])
-    async with replace(node.supervisor, shares_store=True).supervise():
+    async with replace(node.supervisor, shares_store=True).supervise(ControllerRunner()):
         assert (node.ids(), [s.info.home for s in await node.store.providers.list_states()]) == (["far"], ["here"])
 
 
@@ -146,8 +147,8 @@ async def test_every_replica_has_an_api_client_for_the_cluster(node: SupervisorH
         Settings(data_dir=tmp_path), "here", secrets, ServiceAccount("https://127.0.0.1:1", tmp_path)
     )
     cluster = LocalCluster(clusters)
-    async with replace(
-        node.supervisor, shares_store=True, can_own_providers=False, local_cluster=cluster
-    ).supervise():
+    async with replace(node.supervisor, shares_store=True, can_own_providers=False, local_cluster=cluster).supervise(
+        ControllerRunner()
+    ):
         assert node.ids() == []
         assert ApiProviders(node.providers, cluster).get(LOCAL_CLUSTER_ID).info.port == 1

@@ -11,6 +11,9 @@ export interface paths {
         /**
          * Check node health
          * @description Check the store and Temporal, which is `unreachable` whenever workflows cannot start. No token is required.
+         *
+         *     A failing controller makes the node `degraded`, but the response stays 200: a readiness probe must not take away
+         *     the API with which the cause is fixed.
          */
         get: operations["getHealth"];
         put?: never;
@@ -14330,6 +14333,12 @@ export interface components {
             checks: {
                 [key: string]: "ok" | "unreachable";
             };
+            /**
+             * Failing Controllers
+             * @description The background work that keeps failing.
+             * @default []
+             */
+            failing_controllers: string[];
         };
         /**
          * NodeIdentity
@@ -20623,7 +20632,7 @@ export interface components {
              * Metric
              * @enum {string}
              */
-            metric: "cpu_millis" | "memory_bytes" | "received_bytes_per_s" | "sent_bytes_per_s" | "requests_per_s" | "error_share" | "mean_s" | "p95_s" | "memory_percent" | "down_replicas" | "certificate_days_left" | "receiver_failures" | "disk_percent" | "host_cpu_percent" | "host_memory_percent" | "peer_down" | "provider_down";
+            metric: "cpu_millis" | "memory_bytes" | "received_bytes_per_s" | "sent_bytes_per_s" | "requests_per_s" | "error_share" | "mean_s" | "p95_s" | "memory_percent" | "down_replicas" | "certificate_days_left" | "receiver_failures" | "disk_percent" | "host_cpu_percent" | "host_memory_percent" | "peer_down" | "provider_down" | "controller_failing";
             /** Above */
             above: number | null;
             /** Below */
@@ -21525,7 +21534,7 @@ export interface components {
              * Metric
              * @enum {string}
              */
-            metric: "cpu_millis" | "memory_bytes" | "received_bytes_per_s" | "sent_bytes_per_s" | "requests_per_s" | "error_share" | "mean_s" | "p95_s" | "memory_percent" | "down_replicas" | "certificate_days_left" | "receiver_failures" | "disk_percent" | "host_cpu_percent" | "host_memory_percent" | "peer_down" | "provider_down";
+            metric: "cpu_millis" | "memory_bytes" | "received_bytes_per_s" | "sent_bytes_per_s" | "requests_per_s" | "error_share" | "mean_s" | "p95_s" | "memory_percent" | "down_replicas" | "certificate_days_left" | "receiver_failures" | "disk_percent" | "host_cpu_percent" | "host_memory_percent" | "peer_down" | "provider_down" | "controller_failing";
             /** Above */
             above?: number | null;
             /** Below */

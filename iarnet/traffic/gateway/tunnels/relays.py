@@ -28,7 +28,6 @@ _MAX_RELAYS = 4
 _MAX_ASKED = 3
 _MAX_CANDIDATES = 8
 _PROBE_TIMEOUT_S = 1.5
-_CHECK_INTERVAL_S = 2.0
 _RENEWAL_INTERVAL_S = 20.0
 _CLIENT_EXPIRY_S = 24 * 3600.0
 
@@ -118,25 +117,13 @@ class Relays:
             offer = RelayOffer(port=self._envoy.state.port, key_hash=self._envoy.key_hash) if gateway else None
         return RelayResponse(offer=offer).model_dump_json().encode()
 
-    async def run(self) -> None:
-        """Keep the relay Envoy running, replace lost relays, and drop excluded members, until cancelled."""
-        last_problem = ""
-        while True:
-            try:
-                await self._maintain()
-                last_problem = ""
-            except (IarnetError, OSError) as error:
-                if str(error) != last_problem:
-                    log.warning("relaying traffic failed; retrying", problem=str(error))
-                last_problem = str(error)
-            await asyncio.sleep(_CHECK_INTERVAL_S)
-
     async def aclose(self) -> None:
         """Finish a pending `release`. The relay Envoy otherwise keeps running."""
         with suppress(IarnetError, OSError):
             await self._release_relays()
 
-    async def _maintain(self) -> None:
+    async def maintain(self) -> None:
+        """Keep the relay Envoy running, replace lost relays, and drop excluded members."""
         async with self._envoy_lock:
             state, oldest = self._envoy.state, time.monotonic() - _CLIENT_EXPIRY_S
             clients = {

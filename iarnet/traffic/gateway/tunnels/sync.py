@@ -13,6 +13,7 @@ import structlog
 
 from iarnet.errors import GatewayRefused, GatewayUnavailable, IarnetError
 from iarnet.models.tunnels import AppTunnels, TunnelAddress, TunnelGateway
+from iarnet.runtime.controllers import Controller, run_controllers
 from iarnet.traffic.gateway.envoy.config.bootstrap import INTERNAL_LISTENERS
 from iarnet.traffic.gateway.envoy.config.inbound_tunnels import build_tunnel_resources
 from iarnet.traffic.gateway.envoy.config.outbound_tunnels import gateway_cluster_name
@@ -160,8 +161,9 @@ class TunnelSync:
         `rebuild_app` applies an app's resources again, so that they no longer include those members' endpoints.
         """
         outdated: set[str] = set()
-        while True:
-            await asyncio.sleep(_CHECK_INTERVAL_S)
+
+        async def check() -> None:
+            nonlocal outdated
             try:
                 async with self._lock:
                     grants = self._list_grants()
@@ -176,6 +178,8 @@ class TunnelSync:
                     outdated.discard(app)
             except IarnetError as error:
                 log.debug("updating the tunnel listener failed; retrying", problem=error.message)
+
+        await run_controllers(Controller("tunnel-grants", check, scope="process", interval_s=_CHECK_INTERVAL_S))
 
     async def _load(self) -> TunnelIdentity:
         self._identity = await asyncio.to_thread(load_identity, self._host.directory / KEY_FILE)

@@ -32,6 +32,7 @@ export const NODE_METRICS: readonly Metric[] = [
   "host_memory_percent",
   "peer_down",
   "provider_down",
+  "controller_failing",
 ];
 
 /** The fields of all types of condition, as they are typed. */

@@ -4,15 +4,16 @@ Format reference: https://www.envoyproxy.io/docs/envoy/v1.40.0/configuration/obs
 """
 
 import asyncio
+from contextlib import suppress
 from itertools import pairwise
 from pathlib import Path
 from typing import Any, Literal
 
-import structlog
 from envoy.config.accesslog.v3.accesslog_pb2 import AccessLog
 from envoy.extensions.access_loggers.file.v3.file_pb2 import FileAccessLog
 
 from iarnet.errors import GatewayUnavailable
+from iarnet.runtime.controllers import Controller, run_controllers
 from iarnet.traffic.gateway.envoy.config.typed_config import pack_protobuf_any
 from iarnet.traffic.gateway.envoy.process.admin import EnvoyAdminClient
 
@@ -72,8 +73,6 @@ _FAILURE_FILTERS: dict[AccessLogKind, list[Any]] = {
     "tcp": [],
 }
 
-log = structlog.get_logger()
-
 
 def virtual_host_metadata(component: str, app: str) -> dict[str, Any]:
     """Return the metadata that identifies a virtual host's component in the access log of a shared listener."""
@@ -108,24 +107,17 @@ async def set_access_log_sample_rate(admin: EnvoyAdminClient, rate: float) -> No
 async def run_log_rotation(path: Path, admin: EnvoyAdminClient) -> None:
     """Rotate the access log whenever it exceeds its size limit, until cancelled.
 
-    `access.log` becomes `access.log.1`, that becomes `access.log.2`, and the oldest file is dropped. File system
-    errors don't stop the loop; a repeated error is logged once.
+    `access.log` becomes `access.log.1`, that becomes `access.log.2`, and the oldest file is dropped.
     """
-    last_error = ""
-    while True:
-        await asyncio.sleep(_POLL_INTERVAL_S)
-        try:
-            if path.exists() and path.stat().st_size > _MAX_BYTES:
-                await asyncio.to_thread(_rotate, path)
-            if not path.exists():
+
+    async def rotate() -> None:
+        if path.exists() and path.stat().st_size > _MAX_BYTES:
+            await asyncio.to_thread(_rotate, path)
+        if not path.exists():
+            with suppress(GatewayUnavailable):  # Envoy reopens its logs when it starts
                 await admin.reopen_logs()
-            last_error = ""
-        except GatewayUnavailable:
-            continue  # Envoy reopens its logs when it starts
-        except OSError as error:
-            if str(error) != last_error:
-                log.warning("access log rotation failed", problem=str(error))
-            last_error = str(error)
+
+    await run_controllers(Controller("access-log-rotation", rotate, scope="process", interval_s=_POLL_INTERVAL_S))
 
 
 def _rotate(path: Path) -> None:

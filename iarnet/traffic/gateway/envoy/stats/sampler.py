@@ -7,6 +7,7 @@ from contextlib import suppress
 
 from iarnet.errors import GatewayUnavailable, StoreUnavailable
 from iarnet.models.traffic import Service, ServiceTraffic
+from iarnet.runtime.controllers import Controller, run_controllers
 from iarnet.traffic.gateway.envoy.process.admin import EnvoyAdminClient
 from iarnet.traffic.gateway.envoy.stats.parser import (
     SAMPLE_INTERVAL_S,
@@ -34,11 +35,15 @@ class TrafficSampler:
 
     async def run(self) -> None:
         """Take samples until cancelled."""
-        while True:
+
+        async def sample() -> None:
             # Envoy is starting or the database is busy; skip this sample.
             with suppress(GatewayUnavailable, StoreUnavailable):
                 self._window.add_sample(time.monotonic(), await self._read_counters())
-            await asyncio.sleep(SAMPLE_INTERVAL_S)
+
+        await run_controllers(
+            Controller("gateway-samples", sample, scope="process", interval_s=SAMPLE_INTERVAL_S, starts_at_once=True)
+        )
 
     async def traffic_stats(self, app: str = "") -> list[ServiceTraffic]:
         """Return current totals and recent rates; for all apps if `app` is empty. Raises `GatewayUnavailable`."""
