@@ -62,7 +62,7 @@ def redact_error(error: IarnetError, secrets: SecretStore) -> IarnetError:
         where=redact(error.where),
         hint=redact(error.hint),
         component=error.component,
-        log=tuple(redact(line) for line in error.log),
+        log=tuple(redact("\n".join(error.log)).split("\n")) if error.log else (),
         observed=error.observed,
     )
 

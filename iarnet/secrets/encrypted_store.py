@@ -28,7 +28,9 @@ from iarnet.secrets.base import split_secret_name
 _KEY_BYTES, _NONCE_BYTES, _FORMAT_VERSION = 32, 12, b"\x01"
 _RESTORED_FORMAT_VERSION = b"\x02"
 """Followed by the secret's version and then the nonce. Another node must not choose a nonce for this key."""
-_MIN_REDACTED_LENGTH, _MIN_REDACTED_LINE = 6, 20
+_MIN_REDACTED_LENGTH = 6
+# Masking a PEM boundary or a single word would hide ordinary text.
+_ORDINARY_LINE = re.compile(r"-----.*|\W*[A-Za-z][a-z]{0,18}\W*")
 _ALPHABET = string.ascii_letters + string.digits
 _PLACEHOLDER = "{secret}"
 
@@ -171,7 +173,7 @@ class EncryptedSecretStore:
             raise InvalidConfig(message, where="secrets.key_file", hint=hint) from None
 
     def redact(self, text: str) -> str:
-        """Mask known values of six or more characters, their URL-encoded forms and their long lines."""
+        """Mask known values of six or more characters, their URL-encoded forms and their lines."""
         if self._pattern is None and self._known_values:
             longest_first = sorted(self._known_values, key=len, reverse=True)
             self._pattern = re.compile("|".join(re.escape(value) for value in longest_first))
@@ -201,10 +203,9 @@ class EncryptedSecretStore:
             ) from None
 
     def _register_for_redaction(self, value: str) -> None:
-        lines = [
-            line for line in value.splitlines() if len(line) >= _MIN_REDACTED_LINE and not line.startswith("-----")
-        ]
-        forms = {value, quote(value, safe=""), *lines} if len(value) >= _MIN_REDACTED_LENGTH else set()
+        lines = (line for line in map(str.strip, value.splitlines()) if not _ORDINARY_LINE.fullmatch(line))
+        forms = {each for each in (value, value.strip(), *lines) if len(each) >= _MIN_REDACTED_LENGTH}
+        forms |= {quote(value, safe="")} if forms else set()
         if not forms <= self._known_values:
             self._known_values |= forms
             self._pattern = None

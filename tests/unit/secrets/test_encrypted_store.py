@@ -10,6 +10,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from activities.errors import redact_error
 from iarnet.errors import InvalidConfig, InvalidInput, NotFound
 from iarnet.models.component import EnvVar
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore, load_or_create_encryption_key
@@ -208,3 +209,10 @@ async def test_corrupted_secret_does_not_prevent_redaction_of_others(
     restarted = EncryptedSecretStore(rows, KEY)
     await restarted.check()
     assert restarted.redact("value of a, value of c") == "***, ***"
+
+
+async def test_short_lines_of_a_secret_stay_out_of_errors(store: EncryptedSecretStore) -> None:
+    await store.put("file", "[client]\npassword=CANARYpw1\n")
+    await store.put("words", "correct\nhorse\n")
+    error = redact_error(InvalidInput("[client] password=CANARYpw1", log=("got correct", "horse", "end")), store)
+    assert (error.message, error.log) == ("[client] ***", ("got ***end",))
