@@ -107,6 +107,7 @@ from workers.process.roles import ProcessRole
 from workers.recovery.missing_workflows import (
     create_gossip_controller,
     ensure_gossip,
+    resume_lost_rotations,
     start_missing_workflows,
 )
 from workers.recovery.stale_activities import StaleActivityRecovery, new_worker_identity
@@ -395,6 +396,7 @@ async def _start_workers(
     if role == "node":
         await stack.enter_async_context(adapters.runner.run(create_gossip_controller(client, settings.node_name)))
     watches = await _recover(settings, role, adapters.store, watch_activities, client, recovery)
+    await resume_lost_rotations(client, adapters.store, adapters.secrets)
     await adapters.sharing.leases.recover()
     await stack.enter_async_context(adapters.runner.run(*tasks.controllers))
     janitor = create_volume_janitor(adapters.volume_helpers, adapters.volume_mover, client, settings.node_name)

@@ -42,7 +42,10 @@ class RotateCredentials:
         name, restarted = self._request.resource, []
         failures: dict[str, DeploymentFailure] = {}
         try:
-            await execute_locked("ChangePassword", name, self._request, ChangeResult)
+            if self._request.resume:
+                await self._restart(name)
+            else:
+                await execute_locked("ChangePassword", name, self._request, ChangeResult)
         except FailureError as error:
             failures[name] = to_deployment_failure(error)
         for app in await workflow.execute_local_activity_method(

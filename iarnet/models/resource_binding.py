@@ -150,9 +150,10 @@ class BindingResult(Value):
 
 
 class RotateRequest(WorkflowRequest):
-    """Input of `RotateCredentials` and `ChangePassword`."""
+    """Input of `RotateCredentials` and `ChangePassword`. `resume` only restarts what has an earlier password."""
 
     resource: AppName
+    resume: bool = False
 
 
 class RestartQuery(Value):

@@ -146,6 +146,11 @@ class SqlBackupRepository:
 
         await self._database.write(work)
 
+    async def list_paused_apps(self) -> set[str]:
+        """Read the applications of the rows with a current epoch."""
+        query = _PAUSED.with_only_columns(paused_instances.c.app)
+        return await self._database.read(lambda connection: set(connection.scalars(query)))
+
     async def is_paused(self, app: str, instance: str) -> bool:
         """Look for a row with the application's current epoch."""
         return await self._database.read(lambda c: bool(select_rows(c, _PAUSED, app=app, name=instance).first()))

@@ -16,15 +16,19 @@ from activities.options import SHARED_TASK_QUEUE, WORKFLOW_TASK_TIMEOUT
 from activities.rollouts import wake_rollout_workflow
 from activities.watches import WatchActivities
 from api.runs.starter import import_workflow_id
-from iarnet.models.access import ACTOR_MEMO_KEY
+from iarnet.data.bindings.rotation import list_outdated_components
+from iarnet.errors import NotFound
+from iarnet.models.access import ACTOR_MEMO_KEY, SYSTEM_ACTOR
 from iarnet.models.app import App
 from iarnet.models.managed_resource import ManagedResource
 from iarnet.models.peer_feed import GossipState
 from iarnet.models.provider import ProviderInfo
+from iarnet.models.resource_binding import RotateRequest
 from iarnet.models.resource_changes import DeployResourceRequest
 from iarnet.models.watch_state import ProviderWatchState
 from iarnet.models.workflow_io import ChangeRequest, ImportRequest
 from iarnet.runtime.controllers import Controller
+from iarnet.secrets.base import SecretStore
 from iarnet.store.base import Store
 from workflows.runtime.search_attributes import NODE_SEARCH_ATTRIBUTE
 
@@ -108,11 +112,11 @@ async def start_missing_workflows(
     whose change was lost, and the import of an app or the deployment of a resource whose creator crashed.
     `running` holds the IDs of open workflows, so that an app that has its watch costs no request.
     """
-    semaphore = asyncio.Semaphore(_CONCURRENCY)
+    semaphore, paused = asyncio.Semaphore(_CONCURRENCY), await store.backups.list_paused_apps()
 
     async def check_app(app: App) -> None:
         async with semaphore:
-            await _check_app(app, client, store, watch_activities, running)
+            await _check_app(app, client, store, watch_activities, running, is_paused=app.name in paused)
 
     await asyncio.gather(*map(check_app, await store.apps.list()))
     for rollout in await store.rollouts.list_rollouts(only_open=True):
@@ -130,6 +134,22 @@ async def start_missing_workflows(
         await ensure_certificate_watch(client, host, changed=True)
 
 
+async def resume_lost_rotations(client: Client, store: Store, secrets: SecretStore) -> None:
+    """Restart the bound applications that have an earlier password, if Temporal has no record of its rotation."""
+    for binding in await store.resource_bindings.list_bindings():
+        with suppress(NotFound, WorkflowAlreadyStartedError):
+            if await list_outdated_components(store, secrets, binding.app, binding.resource):
+                await client.start_workflow(
+                    "RotateCredentials",
+                    RotateRequest(resource=binding.resource, resume=True),
+                    id=f"rotate.{binding.resource}",
+                    task_queue=SHARED_TASK_QUEUE,
+                    id_reuse_policy=WorkflowIDReusePolicy.REJECT_DUPLICATE,
+                    memo={ACTOR_MEMO_KEY: SYSTEM_ACTOR},
+                    static_summary=f"finish the rotation of {binding.resource}",
+                )
+
+
 async def _cancel_if_running(client: Client, workflow_id: str) -> None:
     try:
         await client.get_workflow_handle(workflow_id).cancel()
@@ -139,13 +159,19 @@ async def _cancel_if_running(client: Client, workflow_id: str) -> None:
 
 
 async def _check_app(
-    app: App, client: Client, store: Store, watch_activities: WatchActivities, running: Container[str]
+    app: App,
+    client: Client,
+    store: Store,
+    watch_activities: WatchActivities,
+    running: Container[str],
+    *,
+    is_paused: bool,
 ) -> None:
     if app.status in ("idle", "importing") and await store.revisions.get_source(app.name) is None:
         await _start_import(client, app)
     if app.status in _WATCHED_STATUSES and app.revision and f"watch.{app.name}" not in running:
         await watch_activities.ensure_watch(app.name)
-    if app.status in _CHANGING_STATUSES and not await is_run_open(client, f"change.{app.name}"):
+    if (is_paused or app.status in _CHANGING_STATUSES) and not await is_run_open(client, f"change.{app.name}"):
         log.warning("change workflow missing; starting recovery", app=app.name, status=app.status)
         await watch_activities.start_change(ChangeRequest(app=app.name, cause="recover", fetch=False))
 

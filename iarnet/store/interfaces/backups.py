@@ -91,6 +91,10 @@ class BackupRepository(Protocol):
         """Forbid or allow healing to start instances. The application's next change allows it too."""
         ...
 
+    async def list_paused_apps(self) -> set[str]:
+        """Return the names of the applications that have a paused instance."""
+        ...
+
     async def is_paused(self, app: str, instance: str) -> bool:
         """Return whether an instance must stay stopped."""
         ...

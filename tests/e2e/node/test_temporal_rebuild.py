@@ -13,6 +13,7 @@ import httpx
 import pytest
 
 from tests.e2e.node.test_crash import SLOW, containers, is_running, release_instance, wait_for_deployment
+from tests.support.data.backups import require_restic
 from tests.support.node.busybox import application, component, server, worker
 from tests.support.node.engine import find_container
 from tests.support.node.harness import NodeProcess, run_node, until
@@ -29,7 +30,8 @@ COMMAND = "iarnet temporal rebuild"
 @pytest.fixture
 def node(tmp_path: Path, docker_url: str) -> Iterator[NodeProcess]:
     ports = {f"IARNET_GATEWAY__{name}_PORT": str(find_free_port()) for name in ("HTTP", "HTTPS")}
-    with run_node(tmp_path / "node", docker_url, **ports, **configure_gpus(tmp_path / "gpus", 1)) as running:
+    settings = {"IARNET_FAULTS": str(tmp_path), **ports, **configure_gpus(tmp_path / "gpus", 1)}
+    with run_node(tmp_path / "node", docker_url, **settings) as running:
         yield running
 
 
@@ -184,3 +186,33 @@ def test_work_resumes_after_the_database_is_lost(node: NodeProcess, repositories
     assert (finished["state"], len(finished["attempts"])) == ("succeeded", 1)
     node.api("POST", f"/api/v1/claims/{claim}/release").raise_for_status()
     until(lambda: claim_workflow not in list_open(node), "the claim is released")
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(600)
+def test_interrupted_backup_and_rotation_leave_nothing_broken(node: NodeProcess, repositories: Path) -> None:
+    def lose_temporal_at(point: str, path: str, body: dict[str, Any]) -> None:
+        Path(node.extra["IARNET_FAULTS"], point).touch()
+        node.api("POST", f"/api/v1/{path}", body).raise_for_status()
+        until(lambda: node.is_dead, f"the node has reached {point}", 200)
+        node.ok("temporal", "rebuild")
+        node.up()
+
+    def run_script(script: str) -> str:
+        return node.cli("exec", "diary", "client", "--", "sh", "-c", script).out
+
+    require_restic()
+    client = worker("client", volumes="{data: /data}", stop_grace_period="0s")
+    node.ok("deploy", application(repositories / "diary", client).url)
+    run_script("echo entry > /data/page")
+    lose_temporal_at("backup.paused", "backups", {"app": "diary", "stop": True})
+    until(lambda: "entry" in run_script("cat /data/page"), "the stopped instance runs again", 120)
+
+    wait_for_deployment(node, "diary")
+    node.ok("resources", "create", "redis", "pages")
+    node.ok("resources", "bind", "pages", "diary")
+    before = run_script("echo $REDIS_PASSWORD")
+    lose_temporal_at("instance.intended", "resources/pages/rotate", {})
+    sign_in = r'(printf "AUTH $REDIS_PASSWORD\r\n"; sleep 1) | nc $REDIS_HOST $REDIS_PORT'
+    until(lambda: "+OK" in run_script(sign_in), "the application can sign in", 180)
+    assert run_script("echo $REDIS_PASSWORD") != before
