@@ -13,12 +13,12 @@ import httpx
 import pytest
 
 from tests.e2e.node.test_crash import SLOW, containers, is_running, release_instance, wait_for_deployment
+from tests.e2e.tasks.test_claims import describe_container
 from tests.support.data.backups import require_restic
 from tests.support.node.busybox import application, component, server, worker
 from tests.support.node.engine import find_container
 from tests.support.node.harness import NodeProcess, run_node, until
 from tests.support.node.tasks import describe_script, get_task, submit, wait_for_end, wait_for_output
-from tests.support.node.tasks.test_claims import describe_container
 from tests.support.ports import find_free_port
 from tests.support.providers.devices import configure_gpus
 

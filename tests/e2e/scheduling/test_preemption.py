@@ -8,6 +8,7 @@ import pytest
 
 from iarnet.models.provider import LOCAL_PROVIDER_ID
 from tests.e2e.federation.test_peer_provider import Pair
+from tests.e2e.tasks.test_allocations import allocate, get_allocation, get_reserved_mib
 from tests.support.node.harness import NodeProcess, until
 from tests.support.node.tasks import (
     IMAGE,
@@ -19,7 +20,6 @@ from tests.support.node.tasks import (
     wait_for_end,
     wait_for_output,
 )
-from tests.support.node.tasks.test_allocations import allocate, get_allocation, get_reserved_mib
 from tests.support.ports import find_free_address
 from tests.support.providers.devices import configure_gpus
 from tests.support.providers.docker_engine import sweeping_client

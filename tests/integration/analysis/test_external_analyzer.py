@@ -20,7 +20,6 @@ from iarnet.models.source import GitSource
 from iarnet.models.workflow_io import AnalyzeRequest
 from iarnet.sources.git import GitSourceStore
 from iarnet.store.sql import SqlStore
-from tests.support.analysis import fake_analyzer
 from tests.support.node.repository import Repository, repository
 from tests.support.stores import new_store
 
@@ -31,7 +30,7 @@ UNREACHABLE = "127.0.0.1:1"
 
 @pytest.fixture(scope="module")
 def address() -> Iterator[str]:
-    argv = [sys.executable, fake_analyzer.__file__]
+    argv = [sys.executable, str(Path(__file__).parents[2] / "support" / "analysis" / "fake_analyzer.py")]
     with subprocess.Popen(argv, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as process:
         assert process.stdin
         assert process.stdout
