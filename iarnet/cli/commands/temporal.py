@@ -78,7 +78,7 @@ def _open_privately(url: str) -> None:
 def _check_reachable(address: str) -> None:
     parts = urlsplit(f"//{address}")
     try:
-        socket.create_connection((parts.hostname, parts.port or 0), _CONNECT_TIMEOUT_S).close()
+        socket.create_connection((parts.hostname, parts.port or 0), timeout=_CONNECT_TIMEOUT_S).close()
     except OSError as error:
         hint = "Publish or forward this port as you do the API's, or set temporal.advertise_addr on the node."
         raise NodeUnreachable(f"Cannot reach the node's Temporal port: {error}.", where=address, hint=hint) from error
