@@ -305,6 +305,7 @@ def build_openapi() -> dict[str, Any]:
         if any(parameter["name"] == "project" for parameter in operation.get("parameters", ())):
             operation["responses"].setdefault(str(NotFound.status), missing_project)
     declare_idempotency_keys(schema, routes)
+    errors.share_error_responses(schema)
     return tighten_openapi_schema(schema)
 
 

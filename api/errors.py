@@ -106,6 +106,18 @@ def error_responses(*kinds: type[IarnetError]) -> dict[int | str, dict[str, Any]
     return {status: _openapi_response(group) for status, group in by_status.items()}
 
 
+def share_error_responses(schema: dict[str, Any]) -> None:
+    """Move the error responses of an OpenAPI document to `components.responses`, one per set of error codes."""
+    shared: dict[str, Any] = {}
+    for operation in (operation for methods in schema["paths"].values() for operation in methods.values()):
+        for status, response in operation["responses"].items():
+            if problem := response.get("content", {}).get("application/problem+json"):
+                name = "Or".join(sorted(problem.get("examples", ["BadRequest"])))
+                shared.setdefault(name, response)
+                operation["responses"][status] = {"$ref": f"#/components/responses/{name}"}
+    schema["components"]["responses"] = dict(sorted(shared.items()))
+
+
 def to_problem_details(error: IarnetError) -> ProblemDetails:
     """Convert an error to a problem document."""
     return ProblemDetails(

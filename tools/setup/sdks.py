@@ -86,10 +86,9 @@ def simplify_document(document: dict[str, Any]) -> dict[str, Any]:
         if (name := pending.pop()) not in schemas:
             schemas[name] = _simplify_schema(document["components"]["schemas"][name])
             pending += _find_references(schemas[name])
-    return document | {
-        "paths": paths,
-        "components": document["components"] | {"schemas": dict(sorted(schemas.items()))},
-    }
+    security = document["components"]["securitySchemes"]
+    components = {"schemas": dict(sorted(schemas.items())), "securitySchemes": security}
+    return document | {"paths": paths, "components": components}
 
 
 def generate_python(document: Path, output: Path) -> None:

@@ -14,9 +14,20 @@ const schema = JSON.parse(await text(process.stdin), (key, node) => {
 });
 const models = schema.components.schemas;
 const operations = Object.values(schema.paths).flatMap(Object.values);
+
+// All shared responses are errors of the same type, so an operation needs one instead of one per status.
+const problem = { content: { "application/problem+json": { schema: { $ref: `${PREFIX}ProblemDetails` } } } };
+schema.components.responses = { Problem: problem };
+for (const operation of operations) {
+  const responses = Object.entries(operation.responses);
+  operation.responses = Object.fromEntries(
+    responses.map((entry) => (entry[1].$ref ? ["default", { $ref: "#/components/responses/Problem" }] : entry)),
+  );
+}
+
 const bodies = operations.map((operation) => operation.requestBody);
 const inRequests = findModels(bodies);
-const inResponses = findModels(operations.map((operation) => operation.responses));
+const inResponses = findModels([problem, operations.map((operation) => operation.responses)]);
 
 // A field with a default is optional in a request but present in a response, so a model that occurs in both gets a
 // second type, `NameInput`. Workflow requests are the exception: the API omits their defaults.
@@ -29,15 +40,6 @@ for (const reference of findReferences([bodies, inputs])) {
 for (const name of inResponses) {
   if (models[name].properties && !name.endsWith("Request"))
     models[name].required = Object.keys(models[name].properties);
-}
-
-// Every operation has the same error type; listing it once instead of once per status halves the file.
-for (const operation of operations) {
-  const responses = Object.entries(operation.responses);
-  const problem = responses.find(([, response]) => response.content?.["application/problem+json"]);
-  if (!problem) continue;
-  const others = responses.filter(([, response]) => !response.content?.["application/problem+json"]);
-  operation.responses = { ...Object.fromEntries(others), default: { content: problem[1].content } };
 }
 
 const types = astToString(await openapiTS(schema, { defaultNonNullable: false }));
@@ -53,5 +55,7 @@ function findModels(node, found = new Set()) {
 
 function findReferences(node) {
   if (node === null || typeof node !== "object") return [];
-  return typeof node.$ref === "string" ? [node] : Object.values(node).flatMap(findReferences);
+  return typeof node.$ref === "string" && node.$ref.startsWith(PREFIX)
+    ? [node]
+    : Object.values(node).flatMap(findReferences);
 }

@@ -45,6 +45,10 @@ def operations(schema: dict[str, Any]) -> Iterator[tuple[str, dict[str, Any]]]:
             yield f"{method} {path}", operation
 
 
+def resolve_response(schema: dict[str, Any], reference: dict[str, str]) -> Any:
+    return schema["components"]["responses"][reference["$ref"].removeprefix("#/components/responses/")]
+
+
 def has_example(schema: dict[str, Any], node: Any) -> bool:
     """Return whether a schema node, or one that it references, has an example."""
     if isinstance(node, list):
@@ -111,14 +115,25 @@ def test_each_operation_is_named_described_and_tagged(schema: dict[str, Any]) ->
         assert set(operation["tags"]) <= tags, where
 
 
-def test_error_responses_are_problem_documents(schema: dict[str, Any]) -> None:
+def test_error_responses_are_shared_problem_documents(schema: dict[str, Any]) -> None:
     for where, operation in operations(schema):
         if where == "get /api/health":
             continue
         for status, response in operation["responses"].items():
             if int(status) >= 400:
-                assert list(response["content"]) == ["application/problem+json"], where
+                assert list(response) == ["$ref"], where
+                content = resolve_response(schema, response)["content"]
+                assert list(content) == ["application/problem+json"], where
+                examples = content["application/problem+json"].get("examples", {})
+                assert all(example["value"]["status"] == int(status) for example in examples.values()), where
         assert {"400", "401", "403", "413", "500"} <= set(operation["responses"]), where
+
+
+def test_each_operation_names_its_own_errors(schema: dict[str, Any]) -> None:
+    apps = schema["paths"]["/api/v1/apps"]
+    listed, created = (resolve_response(schema, apps[method]["responses"]["400"]) for method in ("get", "post"))
+    assert listed["description"] == "Errors: InvalidInput"
+    assert "InvalidUrl" in created["description"]
 
 
 def test_success_responses_have_schema(schema: dict[str, Any]) -> None:
@@ -134,7 +149,7 @@ def test_success_responses_have_schema(schema: dict[str, Any]) -> None:
 
 
 def test_all_references_resolve(schema: dict[str, Any]) -> None:
-    known = {f"#/components/schemas/{name}" for name in schema["components"]["schemas"]}
+    known = {f"#/components/{kind}/{name}" for kind, names in schema["components"].items() for name in names}
     assert set(_references(schema)) <= known
     assert "HTTPValidationError" not in schema["components"]["schemas"]
 

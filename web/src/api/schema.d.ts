@@ -22396,7 +22396,16 @@ export interface components {
             hash: string;
         };
     };
-    responses: never;
+    responses: {
+        Problem: {
+            headers: {
+                [name: string]: unknown;
+            };
+            content: {
+                "application/problem+json": components["schemas"]["ProblemDetails"];
+            };
+        };
+    };
     parameters: never;
     requestBodies: never;
     headers: never;
@@ -22454,14 +22463,7 @@ export interface operations {
                     "text/plain": string;
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     compatCapacity: {
@@ -22482,14 +22484,7 @@ export interface operations {
                     "application/json": components["schemas"]["CompatCapacity"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     compatProviders: {
@@ -22510,14 +22505,7 @@ export interface operations {
                     "application/json": components["schemas"]["CompatProviderList"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     compatAddProvider: {
@@ -22545,14 +22533,7 @@ export interface operations {
                     "application/json": components["schemas"]["CompatProvider"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     compatApps: {
@@ -22576,14 +22557,7 @@ export interface operations {
                     "application/json": components["schemas"]["CompatAppList"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     compatCreateApp: {
@@ -22614,14 +22588,7 @@ export interface operations {
                     "application/json": components["schemas"]["CompatAppCreated"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     compatApp: {
@@ -22644,14 +22611,7 @@ export interface operations {
                     "application/json": components["schemas"]["CompatAppDetails"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     compatDeleteApp: {
@@ -22674,14 +22634,7 @@ export interface operations {
                     "application/json": components["schemas"]["RunAccepted"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     compatComponents: {
@@ -22704,14 +22657,7 @@ export interface operations {
                     "application/json": components["schemas"]["CompatComponentList"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     compatAnalyze: {
@@ -22734,14 +22680,7 @@ export interface operations {
                     "application/json": components["schemas"]["CompatAnalysis"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     compatDeployComponents: {
@@ -22771,14 +22710,7 @@ export interface operations {
                     "application/json": components["schemas"]["RunAccepted"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     compatLogs: {
@@ -22804,14 +22736,7 @@ export interface operations {
                     "application/json": components["schemas"]["CompatLogList"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     compatPeers: {
@@ -22832,14 +22757,7 @@ export interface operations {
                     "application/json": components["schemas"]["CompatPeerList"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     compatAddPeer: {
@@ -22867,14 +22785,7 @@ export interface operations {
                     "application/json": components["schemas"]["CompatPeer"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     compatDiscoveredNodes: {
@@ -22895,14 +22806,7 @@ export interface operations {
                     "application/json": components["schemas"]["CompatNodeList"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     compatApplications: {
@@ -22926,14 +22830,7 @@ export interface operations {
                     "application/json": components["schemas"]["Application"][];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     compatApplication: {
@@ -22956,14 +22853,7 @@ export interface operations {
                     "application/json": components["schemas"]["Application"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     compatDeploy: {
@@ -22991,14 +22881,7 @@ export interface operations {
                     "application/json": components["schemas"]["CompatDeployAccepted"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     compatListTasks: {
@@ -23022,14 +22905,7 @@ export interface operations {
                     "application/json": components["schemas"]["CompatTask"][];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     compatCreateTask: {
@@ -23060,14 +22936,7 @@ export interface operations {
                     "application/json": components["schemas"]["CompatTask"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     compatGetTask: {
@@ -23090,14 +22959,7 @@ export interface operations {
                     "application/json": components["schemas"]["CompatTask"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     compatDeleteTask: {
@@ -23118,14 +22980,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     compatStopTask: {
@@ -23151,14 +23006,7 @@ export interface operations {
                     "application/json": components["schemas"]["CompatTask"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     compatGetTaskLogs: {
@@ -23183,14 +23031,7 @@ export interface operations {
                     "application/json": components["schemas"]["CompatTaskLog"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     compatListGpuClaims: {
@@ -23214,14 +23055,7 @@ export interface operations {
                     "application/json": components["schemas"]["CompatClaim"][];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     compatCreateGpuClaim: {
@@ -23252,14 +23086,7 @@ export interface operations {
                     "application/json": components["schemas"]["CompatClaim"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     compatGetGpuClaim: {
@@ -23282,14 +23109,7 @@ export interface operations {
                     "application/json": components["schemas"]["CompatClaim"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     compatDeleteGpuClaim: {
@@ -23310,14 +23130,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     compatCreateContainer: {
@@ -23350,14 +23163,7 @@ export interface operations {
                     "application/json": components["schemas"]["CompatContainer"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     compatListEndpoints: {
@@ -23383,14 +23189,7 @@ export interface operations {
                     "application/json": components["schemas"]["EndpointList"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     compatAddEndpoint: {
@@ -23418,14 +23217,7 @@ export interface operations {
                     "application/json": components["schemas"]["EndpointView"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     compatChangeEndpoint: {
@@ -23452,14 +23244,7 @@ export interface operations {
                     "application/json": components["schemas"]["EndpointView"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     compatRemoveEndpoint: {
@@ -23483,14 +23268,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     compatListRoutes: {
@@ -23516,14 +23294,7 @@ export interface operations {
                     "application/json": components["schemas"]["RouteList"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     compatAddRoute: {
@@ -23551,14 +23322,7 @@ export interface operations {
                     "application/json": components["schemas"]["RouteView"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     compatChangeRoute: {
@@ -23585,14 +23349,7 @@ export interface operations {
                     "application/json": components["schemas"]["RouteView"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     compatRemoveRoute: {
@@ -23613,14 +23370,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     compatListDomains: {
@@ -23646,14 +23396,7 @@ export interface operations {
                     "application/json": components["schemas"]["DomainList"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     compatAddDomain: {
@@ -23681,14 +23424,7 @@ export interface operations {
                     "application/json": components["schemas"]["DomainView"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     compatChangeDomain: {
@@ -23715,14 +23451,7 @@ export interface operations {
                     "application/json": components["schemas"]["DomainView"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     compatRemoveDomain: {
@@ -23743,14 +23472,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     getNode: {
@@ -23771,14 +23493,7 @@ export interface operations {
                     "application/json": components["schemas"]["NodeIdentity"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     listApps: {
@@ -23810,14 +23525,7 @@ export interface operations {
                     "application/json": components["schemas"]["AppList"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     createApp: {
@@ -23848,14 +23556,7 @@ export interface operations {
                     "application/json": components["schemas"]["AppAccepted"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     getApp: {
@@ -23878,14 +23579,7 @@ export interface operations {
                     "application/json": components["schemas"]["AppView"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     deleteApp: {
@@ -23910,14 +23604,7 @@ export interface operations {
                     "application/json": components["schemas"]["RunAccepted"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     patchApp: {
@@ -23944,14 +23631,7 @@ export interface operations {
                     "application/json": components["schemas"]["AppView"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     discardApp: {
@@ -23977,14 +23657,7 @@ export interface operations {
                     "application/json": components["schemas"]["RunAccepted"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     listComponents: {
@@ -24007,14 +23680,7 @@ export interface operations {
                     "application/json": components["schemas"]["ComponentList"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     importApp: {
@@ -24047,14 +23713,7 @@ export interface operations {
                     "application/json": components["schemas"]["RunAccepted"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     analyzeApp: {
@@ -24084,14 +23743,7 @@ export interface operations {
                     "application/json": components["schemas"]["RunAccepted"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     getAnalysis: {
@@ -24116,14 +23768,7 @@ export interface operations {
                     "application/json": components["schemas"]["AnalysisDocument"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     listRefs: {
@@ -24151,14 +23796,7 @@ export interface operations {
                     "application/json": components["schemas"]["RemoteRefs"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     analyzeRepository: {
@@ -24186,14 +23824,7 @@ export interface operations {
                     "application/json": components["schemas"]["AnalysisDocument"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     planApp: {
@@ -24223,14 +23854,7 @@ export interface operations {
                     "application/json": components["schemas"]["Plan"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     deployApp: {
@@ -24263,14 +23887,7 @@ export interface operations {
                     "application/json": components["schemas"]["RunAccepted"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     stopApp: {
@@ -24296,14 +23913,7 @@ export interface operations {
                     "application/json": components["schemas"]["RunAccepted"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     startApp: {
@@ -24329,14 +23939,7 @@ export interface operations {
                     "application/json": components["schemas"]["RunAccepted"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     retryApp: {
@@ -24369,14 +23972,7 @@ export interface operations {
                     "application/json": components["schemas"]["RetryAccepted"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     rollbackApp: {
@@ -24406,14 +24002,7 @@ export interface operations {
                     "application/json": components["schemas"]["RunAccepted"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     scaleApp: {
@@ -24443,14 +24032,7 @@ export interface operations {
                     "application/json": components["schemas"]["RunAccepted"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     restartApp: {
@@ -24480,14 +24062,7 @@ export interface operations {
                     "application/json": components["schemas"]["RunAccepted"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     cancelChange: {
@@ -24513,14 +24088,7 @@ export interface operations {
                     "application/json": components["schemas"]["RunAccepted"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     listDeployments: {
@@ -24549,14 +24117,7 @@ export interface operations {
                     "application/json": components["schemas"]["DeploymentList"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     listRecentDeployments: {
@@ -24583,14 +24144,7 @@ export interface operations {
                     "application/json": components["schemas"]["DeploymentList"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     getDeployment: {
@@ -24613,14 +24167,7 @@ export interface operations {
                     "application/json": components["schemas"]["Deployment"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     getDeploymentPlan: {
@@ -24643,14 +24190,7 @@ export interface operations {
                     "application/json": components["schemas"]["Plan"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     getDeploymentBuildLog: {
@@ -24674,14 +24214,7 @@ export interface operations {
                     "application/json": components["schemas"]["DeploymentBuildLog"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     listInstances: {
@@ -24704,14 +24237,7 @@ export interface operations {
                     "application/json": components["schemas"]["InstanceList"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     listRevisions: {
@@ -24734,14 +24260,7 @@ export interface operations {
                     "application/json": components["schemas"]["RevisionList"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     diffRevisions: {
@@ -24768,14 +24287,7 @@ export interface operations {
                     "application/json": components["schemas"]["RevisionDiff"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     getRun: {
@@ -24799,14 +24311,7 @@ export interface operations {
                     "application/json": components["schemas"]["DeploymentProgress"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     followRun: {
@@ -24830,14 +24335,7 @@ export interface operations {
                     "text/event-stream": unknown;
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     listEvents: {
@@ -24867,14 +24365,7 @@ export interface operations {
                     "text/event-stream": unknown;
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     listRecentEvents: {
@@ -24904,14 +24395,7 @@ export interface operations {
                     "application/json": components["schemas"]["EventPage"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     listNodeEvents: {
@@ -24939,14 +24423,7 @@ export interface operations {
                     "text/event-stream": unknown;
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     listRecentNodeEvents: {
@@ -24971,14 +24448,7 @@ export interface operations {
                     "application/json": components["schemas"]["EventPage"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     getLogs: {
@@ -25020,14 +24490,7 @@ export interface operations {
                     "text/event-stream": unknown;
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     getBuildLog: {
@@ -25051,14 +24514,7 @@ export interface operations {
                     "application/json": components["schemas"]["BuildLogView"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     execute: {
@@ -25086,14 +24542,7 @@ export interface operations {
                     "application/json": components["schemas"]["ExecResult"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     getSettings: {
@@ -25116,14 +24565,7 @@ export interface operations {
                     "application/json": components["schemas"]["AppOverrides"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     patchSettings: {
@@ -25153,14 +24595,7 @@ export interface operations {
                     "application/json": components["schemas"]["AppOverrides"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     listVariables: {
@@ -25183,14 +24618,7 @@ export interface operations {
                     "application/json": components["schemas"]["VariableList"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     patchVariables: {
@@ -25217,14 +24645,7 @@ export interface operations {
                     "application/json": components["schemas"]["EnvUpdate"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     listEndpoints: {
@@ -25250,14 +24671,7 @@ export interface operations {
                     "application/json": components["schemas"]["EndpointList"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     addEndpoint: {
@@ -25285,14 +24699,7 @@ export interface operations {
                     "application/json": components["schemas"]["EndpointView"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     changeEndpoint: {
@@ -25319,14 +24726,7 @@ export interface operations {
                     "application/json": components["schemas"]["EndpointView"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     removeEndpoint: {
@@ -25350,14 +24750,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     listRoutes: {
@@ -25383,14 +24776,7 @@ export interface operations {
                     "application/json": components["schemas"]["RouteList"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     addRoute: {
@@ -25418,14 +24804,7 @@ export interface operations {
                     "application/json": components["schemas"]["RouteView"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     changeRoute: {
@@ -25452,14 +24831,7 @@ export interface operations {
                     "application/json": components["schemas"]["RouteView"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     removeRoute: {
@@ -25480,14 +24852,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     listDomains: {
@@ -25513,14 +24878,7 @@ export interface operations {
                     "application/json": components["schemas"]["DomainList"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     addDomain: {
@@ -25548,14 +24906,7 @@ export interface operations {
                     "application/json": components["schemas"]["DomainView"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     changeDomain: {
@@ -25582,14 +24933,7 @@ export interface operations {
                     "application/json": components["schemas"]["DomainView"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     removeDomain: {
@@ -25610,14 +24954,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     listFirewallRules: {
@@ -25640,14 +24977,7 @@ export interface operations {
                     "application/json": components["schemas"]["FirewallRuleList"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     addFirewallRule: {
@@ -25680,14 +25010,7 @@ export interface operations {
                     "application/json": components["schemas"]["FirewallRuleStatus"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     removeFirewallRule: {
@@ -25711,14 +25034,7 @@ export interface operations {
                     "application/json": components["schemas"]["FirewallRuleRemoval"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     listServices: {
@@ -25743,14 +25059,7 @@ export interface operations {
                     "application/json": components["schemas"]["ServiceList"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     registerService: {
@@ -25781,14 +25090,7 @@ export interface operations {
                     "application/json": components["schemas"]["ServiceEntry"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     callService: {
@@ -25816,14 +25118,7 @@ export interface operations {
                     "application/json": components["schemas"]["ServiceCallResult"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     getService: {
@@ -25849,14 +25144,7 @@ export interface operations {
                     "application/json": components["schemas"]["ServiceEntry"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     deregisterService: {
@@ -25880,14 +25168,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     renewService: {
@@ -25913,14 +25194,7 @@ export interface operations {
                     "application/json": components["schemas"]["ServiceEntry"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     exposeService: {
@@ -25951,14 +25225,7 @@ export interface operations {
                     "application/json": components["schemas"]["ServiceKey"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     unexposeService: {
@@ -25982,14 +25249,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     getServiceConfig: {
@@ -26020,14 +25280,7 @@ export interface operations {
                     "text/event-stream": unknown;
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     setServiceConfig: {
@@ -26057,14 +25310,7 @@ export interface operations {
                     "application/json": components["schemas"]["ServiceConfig"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     listServiceConfigs: {
@@ -26090,14 +25336,7 @@ export interface operations {
                     "application/json": components["schemas"]["ServiceConfigList"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     listResourceTypes: {
@@ -26118,14 +25357,7 @@ export interface operations {
                     "application/json": components["schemas"]["ResourceTypeList"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     listManagedResources: {
@@ -26149,14 +25381,7 @@ export interface operations {
                     "application/json": components["schemas"]["ManagedResourceList"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     createManagedResource: {
@@ -26187,14 +25412,7 @@ export interface operations {
                     "application/json": components["schemas"]["ResourceAccepted"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     getManagedResource: {
@@ -26217,14 +25435,7 @@ export interface operations {
                     "application/json": components["schemas"]["ManagedResourceView"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     deleteManagedResource: {
@@ -26250,14 +25461,7 @@ export interface operations {
                     "application/json": components["schemas"]["ResourceAccepted"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     updateManagedResource: {
@@ -26284,14 +25488,7 @@ export interface operations {
                     "application/json": components["schemas"]["ResourceAccepted"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     listAlerts: {
@@ -26319,14 +25516,7 @@ export interface operations {
                     "application/json": components["schemas"]["AlertList"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     listAlertRules: {
@@ -26350,14 +25540,7 @@ export interface operations {
                     "application/json": components["schemas"]["AlertRuleList"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     setAlertRule: {
@@ -26389,14 +25572,7 @@ export interface operations {
                     "application/json": components["schemas"]["AlertRule"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     removeAlertRule: {
@@ -26422,14 +25598,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     switchAlertRule: {
@@ -26461,14 +25630,7 @@ export interface operations {
                     "application/json": components["schemas"]["AlertRule"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     listAlertSilences: {
@@ -26492,14 +25654,7 @@ export interface operations {
                     "application/json": components["schemas"]["SilenceList"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     addAlertSilence: {
@@ -26532,14 +25687,7 @@ export interface operations {
                     "application/json": components["schemas"]["Silence"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     removeAlertSilence: {
@@ -26565,14 +25713,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     listAlertReceivers: {
@@ -26596,14 +25737,7 @@ export interface operations {
                     "application/json": components["schemas"]["ReceiverList"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     setAlertReceiver: {
@@ -26635,14 +25769,7 @@ export interface operations {
                     "application/json": components["schemas"]["ReceiverView"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     removeAlertReceiver: {
@@ -26668,14 +25795,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     testAlertReceiver: {
@@ -26703,14 +25823,7 @@ export interface operations {
                     "application/json": components["schemas"]["ReceiverView"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     listBackups: {
@@ -26735,14 +25848,7 @@ export interface operations {
                     "application/json": components["schemas"]["BackupList"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     createBackup: {
@@ -26770,14 +25876,7 @@ export interface operations {
                     "application/json": components["schemas"]["BackupRunAccepted"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     getBackup: {
@@ -26800,14 +25899,7 @@ export interface operations {
                     "application/json": components["schemas"]["Backup"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     deleteBackup: {
@@ -26833,14 +25925,7 @@ export interface operations {
                     "application/json": components["schemas"]["Backup"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     verifyBackup: {
@@ -26866,14 +25951,7 @@ export interface operations {
                     "application/json": components["schemas"]["BackupRunAccepted"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     restoreBackup: {
@@ -26903,14 +25981,7 @@ export interface operations {
                     "application/json": components["schemas"]["BackupRunAccepted"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     listRestores: {
@@ -26935,14 +26006,7 @@ export interface operations {
                     "application/json": components["schemas"]["RestoreList"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     listBackupSchedules: {
@@ -26967,14 +26031,7 @@ export interface operations {
                     "application/json": components["schemas"]["BackupScheduleList"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     setBackupSchedule: {
@@ -27001,14 +26058,7 @@ export interface operations {
                     "application/json": components["schemas"]["BackupScheduleView"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     listBackupTargets: {
@@ -27032,14 +26082,7 @@ export interface operations {
                     "application/json": components["schemas"]["BackupTargetList"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     addBackupTarget: {
@@ -27070,14 +26113,7 @@ export interface operations {
                     "application/json": components["schemas"]["BackupTarget"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     removeBackupTarget: {
@@ -27101,14 +26137,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     revealBackupTargetKey: {
@@ -27134,14 +26163,7 @@ export interface operations {
                     "application/json": components["schemas"]["BackupTargetKey"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     listAutoscalers: {
@@ -27164,14 +26186,7 @@ export interface operations {
                     "application/json": components["schemas"]["AutoscalerList"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     setAutoscaler: {
@@ -27199,14 +26214,7 @@ export interface operations {
                     "application/json": components["schemas"]["AutoscalerView"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     deleteAutoscaler: {
@@ -27228,14 +26236,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     pruneNode: {
@@ -27260,14 +26261,7 @@ export interface operations {
                     "application/json": components["schemas"]["PruneResult"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     listCatalogServices: {
@@ -27288,14 +26282,7 @@ export interface operations {
                     "application/json": components["schemas"]["ServiceCatalog"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     previewDraft: {
@@ -27322,14 +26309,7 @@ export interface operations {
                     "application/json": components["schemas"]["Draft"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     exportDraft: {
@@ -27356,14 +26336,7 @@ export interface operations {
                     "application/json": components["schemas"]["ExportedDraft"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     getPushSettings: {
@@ -27386,14 +26359,7 @@ export interface operations {
                     "application/json": components["schemas"]["PushView"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     enablePush: {
@@ -27420,14 +26386,7 @@ export interface operations {
                     "application/json": components["schemas"]["PushView"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     disablePush: {
@@ -27450,14 +26409,7 @@ export interface operations {
                     "application/json": components["schemas"]["PushView"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     listDeliveries: {
@@ -27482,14 +26434,7 @@ export interface operations {
                     "application/json": components["schemas"]["DeliveryList"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     receiveWebhook: {
@@ -27516,14 +26461,7 @@ export interface operations {
                     "application/json": components["schemas"]["DeliveryReceipt"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     listMoves: {
@@ -27549,14 +26487,7 @@ export interface operations {
                     "application/json": components["schemas"]["MoveList"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     startMove: {
@@ -27584,14 +26515,7 @@ export interface operations {
                     "application/json": components["schemas"]["MoveAccepted"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     planMove: {
@@ -27616,14 +26540,7 @@ export interface operations {
                     "application/json": components["schemas"]["MovePlan"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     getMove: {
@@ -27647,14 +26564,7 @@ export interface operations {
                     "application/json": components["schemas"]["Move"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     cancelMove: {
@@ -27681,14 +26591,7 @@ export interface operations {
                     "application/json": components["schemas"]["Move"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     confirmMove: {
@@ -27714,14 +26617,7 @@ export interface operations {
                     "application/json": components["schemas"]["Move"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     listRollouts: {
@@ -27747,14 +26643,7 @@ export interface operations {
                     "application/json": components["schemas"]["RolloutList"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     getRollout: {
@@ -27778,14 +26667,7 @@ export interface operations {
                     "application/json": components["schemas"]["RolloutView"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     promoteRollout: {
@@ -27813,14 +26695,7 @@ export interface operations {
                     "application/json": components["schemas"]["RolloutView"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     abortRollout: {
@@ -27844,14 +26719,7 @@ export interface operations {
                     "application/json": components["schemas"]["RolloutView"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     listAppBindings: {
@@ -27874,14 +26742,7 @@ export interface operations {
                     "application/json": components["schemas"]["ResourceBindingList"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     bindResource: {
@@ -27911,14 +26772,7 @@ export interface operations {
                     "application/json": components["schemas"]["RunAccepted"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     unbindResource: {
@@ -27946,14 +26800,7 @@ export interface operations {
                     "application/json": components["schemas"]["RunAccepted"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     listResourceBindings: {
@@ -27976,14 +26823,7 @@ export interface operations {
                     "application/json": components["schemas"]["ResourceBindingList"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     rotateResourceCredentials: {
@@ -28009,14 +26849,7 @@ export interface operations {
                     "application/json": components["schemas"]["RunAccepted"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     listEnvironments: {
@@ -28039,14 +26872,7 @@ export interface operations {
                     "application/json": components["schemas"]["EnvironmentList"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     createEnvironment: {
@@ -28076,14 +26902,7 @@ export interface operations {
                     "application/json": components["schemas"]["AppAccepted"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     promoteEnvironment: {
@@ -28113,14 +26932,7 @@ export interface operations {
                     "application/json": components["schemas"]["RunAccepted"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     getPreviewPolicy: {
@@ -28143,14 +26955,7 @@ export interface operations {
                     "application/json": components["schemas"]["PreviewPolicy"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     setPreviewPolicy: {
@@ -28177,14 +26982,7 @@ export interface operations {
                     "application/json": components["schemas"]["PreviewPolicy"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     createPreview: {
@@ -28214,14 +27012,7 @@ export interface operations {
                     "application/json": components["schemas"]["PreviewAccepted"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     deletePreview: {
@@ -28246,14 +27037,7 @@ export interface operations {
                     "application/json": components["schemas"]["EnvironmentView"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     patchPreview: {
@@ -28282,14 +27066,7 @@ export interface operations {
                     "application/json": components["schemas"]["EnvironmentView"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     listRegistries: {
@@ -28313,14 +27090,7 @@ export interface operations {
                     "application/json": components["schemas"]["RegistryList"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     putRegistry: {
@@ -28350,14 +27120,7 @@ export interface operations {
                     "application/json": components["schemas"]["RegistryLogin"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     deleteRegistry: {
@@ -28381,14 +27144,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     getAuthority: {
@@ -28409,14 +27165,7 @@ export interface operations {
                     "application/json": components["schemas"]["CaCertificateView"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     listProviders: {
@@ -28437,14 +27186,7 @@ export interface operations {
                     "application/json": components["schemas"]["ProviderList"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     addProvider: {
@@ -28472,14 +27214,7 @@ export interface operations {
                     "application/json": components["schemas"]["ProviderAdded"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     testConnection: {
@@ -28504,14 +27239,7 @@ export interface operations {
                     "application/json": components["schemas"]["ConnectionTest"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     getProvider: {
@@ -28534,14 +27262,7 @@ export interface operations {
                     "application/json": components["schemas"]["ProviderState"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     removeProvider: {
@@ -28562,14 +27283,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     editProvider: {
@@ -28596,14 +27310,7 @@ export interface operations {
                     "application/json": components["schemas"]["ComputeResource"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     refreshProvider: {
@@ -28626,14 +27333,7 @@ export interface operations {
                     "application/json": components["schemas"]["ComputeResource"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     cordonProvider: {
@@ -28656,14 +27356,7 @@ export interface operations {
                     "application/json": components["schemas"]["ProviderState"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     uncordonProvider: {
@@ -28686,14 +27379,7 @@ export interface operations {
                     "application/json": components["schemas"]["ProviderState"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     planDrain: {
@@ -28719,14 +27405,7 @@ export interface operations {
                     "application/json": components["schemas"]["DrainPlan"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     testProvider: {
@@ -28749,14 +27428,7 @@ export interface operations {
                     "application/json": components["schemas"]["ProviderHealth"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     listWorkloads: {
@@ -28781,14 +27453,7 @@ export interface operations {
                     "application/json": components["schemas"]["WorkloadList"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     getCapacity: {
@@ -28809,14 +27474,7 @@ export interface operations {
                     "application/json": components["schemas"]["CapacityView"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     planReconciliation: {
@@ -28840,14 +27498,7 @@ export interface operations {
                     "application/json": components["schemas"]["ReconciliationView"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     reconcile: {
@@ -28872,14 +27523,7 @@ export interface operations {
                     "application/json": components["schemas"]["ReconciliationView"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     listSecrets: {
@@ -28903,14 +27547,7 @@ export interface operations {
                     "application/json": components["schemas"]["SecretNames"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     putSecret: {
@@ -28940,14 +27577,7 @@ export interface operations {
                     "application/json": components["schemas"]["StoredSecret"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     deleteSecret: {
@@ -28972,14 +27602,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     listVolumes: {
@@ -29004,14 +27627,7 @@ export interface operations {
                     "application/json": components["schemas"]["VolumeList"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     deleteVolume: {
@@ -29037,14 +27653,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     confirmVolumes: {
@@ -29071,14 +27680,7 @@ export interface operations {
                     "application/json": components["schemas"]["ConfirmedVolumes"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     replayRun: {
@@ -29103,14 +27705,7 @@ export interface operations {
                     "application/json": components["schemas"]["ReplayReport"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     listResources: {
@@ -29131,14 +27726,7 @@ export interface operations {
                     "application/json": components["schemas"]["ComputeResourceList"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     addResource: {
@@ -29166,14 +27754,7 @@ export interface operations {
                     "application/json": components["schemas"]["ComputeResource"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     listAppUsage: {
@@ -29197,14 +27778,7 @@ export interface operations {
                     "application/json": components["schemas"]["AppUsageList"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     listTaskUsage: {
@@ -29228,14 +27802,7 @@ export interface operations {
                     "application/json": components["schemas"]["TaskUsageList"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     getAppUsage: {
@@ -29258,14 +27825,7 @@ export interface operations {
                     "application/json": components["schemas"]["AppUsage"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     getAppUsageHistory: {
@@ -29292,14 +27852,7 @@ export interface operations {
                     "application/json": components["schemas"]["UsageHistory"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     getProviderUsage: {
@@ -29322,14 +27875,7 @@ export interface operations {
                     "application/json": components["schemas"]["ProviderUsage"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     getProviderUsageHistory: {
@@ -29355,14 +27901,7 @@ export interface operations {
                     "application/json": components["schemas"]["UsageHistory"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     listAvailability: {
@@ -29388,14 +27927,7 @@ export interface operations {
                     "application/json": components["schemas"]["AvailabilityList"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     getAppAvailability: {
@@ -29421,14 +27953,7 @@ export interface operations {
                     "application/json": components["schemas"]["AvailabilityReport"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     compatApplicationStatuses: {
@@ -29454,14 +27979,7 @@ export interface operations {
                     "application/json": components["schemas"]["ApplicationStatus"][];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     getHost: {
@@ -29482,14 +28000,7 @@ export interface operations {
                     "application/json": components["schemas"]["HostInfo"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     getHostUsage: {
@@ -29510,14 +28021,7 @@ export interface operations {
                     "application/json": components["schemas"]["HostUsage"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     getHostUsageHistory: {
@@ -29541,14 +28045,7 @@ export interface operations {
                     "application/json": components["schemas"]["HostUsageHistory"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     compatNode: {
@@ -29569,14 +28066,7 @@ export interface operations {
                     "application/json": components["schemas"]["CompatNodeIdentity"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     compatHostUsage: {
@@ -29597,14 +28087,7 @@ export interface operations {
                     "application/json": components["schemas"]["HostUsage"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     compatHostUsageHistory: {
@@ -29628,14 +28111,7 @@ export interface operations {
                     "application/json": components["schemas"]["HostUsageHistory"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     getNodeLogs: {
@@ -29668,14 +28144,7 @@ export interface operations {
                     "text/event-stream": unknown;
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     listPeers: {
@@ -29696,14 +28165,7 @@ export interface operations {
                     "application/json": components["schemas"]["PeerList"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     addPeer: {
@@ -29731,14 +28193,7 @@ export interface operations {
                     "application/json": components["schemas"]["Peer"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     getPeer: {
@@ -29761,14 +28216,7 @@ export interface operations {
                     "application/json": components["schemas"]["Peer"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     forgetPeer: {
@@ -29791,14 +28239,7 @@ export interface operations {
                     "application/json": components["schemas"]["PeerForgotten"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     checkPeer: {
@@ -29821,14 +28262,7 @@ export interface operations {
                     "application/json": components["schemas"]["PeerHealth"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     getTopology: {
@@ -29851,14 +28285,7 @@ export interface operations {
                     "application/json": components["schemas"]["Topology"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     listSignInMethods: {
@@ -29879,14 +28306,7 @@ export interface operations {
                     "application/json": components["schemas"]["SignInMethods"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     login: {
@@ -29911,14 +28331,7 @@ export interface operations {
                     "application/json": components["schemas"]["TokenPair"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     refreshSession: {
@@ -29943,14 +28356,7 @@ export interface operations {
                     "application/json": components["schemas"]["TokenPair"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     logout: {
@@ -29973,14 +28379,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     startSingleSignOn: {
@@ -30005,14 +28404,7 @@ export interface operations {
                     "application/json": components["schemas"]["OidcStart"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     finishSingleSignOn: {
@@ -30037,14 +28429,7 @@ export interface operations {
                     "application/json": components["schemas"]["TokenPair"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     getCaller: {
@@ -30065,14 +28450,7 @@ export interface operations {
                     "application/json": components["schemas"]["Caller"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     changePassword: {
@@ -30095,14 +28473,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     listUsers: {
@@ -30123,14 +28494,7 @@ export interface operations {
                     "application/json": components["schemas"]["UserList"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     createUser: {
@@ -30158,14 +28522,7 @@ export interface operations {
                     "application/json": components["schemas"]["User"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     getUser: {
@@ -30188,14 +28545,7 @@ export interface operations {
                     "application/json": components["schemas"]["User"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     deleteUser: {
@@ -30216,14 +28566,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     updateUser: {
@@ -30250,14 +28593,7 @@ export interface operations {
                     "application/json": components["schemas"]["User"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     resetPassword: {
@@ -30282,14 +28618,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     revokeUserCredentials: {
@@ -30310,14 +28639,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     listApiTokens: {
@@ -30341,14 +28663,7 @@ export interface operations {
                     "application/json": components["schemas"]["ApiTokenList"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     createApiToken: {
@@ -30376,14 +28691,7 @@ export interface operations {
                     "application/json": components["schemas"]["CreatedApiToken"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     revokeApiToken: {
@@ -30404,14 +28712,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     rotateSigningKey: {
@@ -30439,14 +28740,7 @@ export interface operations {
                     "application/json": components["schemas"]["RotatedKey"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     listProjects: {
@@ -30467,14 +28761,7 @@ export interface operations {
                     "application/json": components["schemas"]["ProjectList"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     createProject: {
@@ -30502,14 +28789,7 @@ export interface operations {
                     "application/json": components["schemas"]["Project"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     getProject: {
@@ -30532,14 +28812,7 @@ export interface operations {
                     "application/json": components["schemas"]["Project"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     deleteProject: {
@@ -30560,14 +28833,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     patchProject: {
@@ -30594,14 +28860,7 @@ export interface operations {
                     "application/json": components["schemas"]["Project"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     listRoles: {
@@ -30622,14 +28881,7 @@ export interface operations {
                     "application/json": components["schemas"]["RoleList"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     listRoleBindings: {
@@ -30653,14 +28905,7 @@ export interface operations {
                     "application/json": components["schemas"]["RoleBindingList"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     putNodeRoleBinding: {
@@ -30688,14 +28933,7 @@ export interface operations {
                     "application/json": components["schemas"]["RoleBinding"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     deleteNodeRoleBinding: {
@@ -30717,14 +28955,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     putProjectRoleBinding: {
@@ -30753,14 +28984,7 @@ export interface operations {
                     "application/json": components["schemas"]["RoleBinding"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     deleteProjectRoleBinding: {
@@ -30783,14 +29007,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     listGroups: {
@@ -30811,14 +29028,7 @@ export interface operations {
                     "application/json": components["schemas"]["GroupList"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     createGroup: {
@@ -30846,14 +29056,7 @@ export interface operations {
                     "application/json": components["schemas"]["Group"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     getGroup: {
@@ -30876,14 +29079,7 @@ export interface operations {
                     "application/json": components["schemas"]["Group"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     listGroupMembers: {
@@ -30906,14 +29102,7 @@ export interface operations {
                     "application/json": components["schemas"]["GroupMemberList"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     inviteToGroup: {
@@ -30941,14 +29130,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     joinGroup: {
@@ -30971,14 +29153,7 @@ export interface operations {
                     "application/json": components["schemas"]["Group"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     leaveGroup: {
@@ -30999,14 +29174,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     listPools: {
@@ -31027,14 +29195,7 @@ export interface operations {
                     "application/json": components["schemas"]["PoolList"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     createPool: {
@@ -31062,14 +29223,7 @@ export interface operations {
                     "application/json": components["schemas"]["PoolStatus"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     getPool: {
@@ -31092,14 +29246,7 @@ export interface operations {
                     "application/json": components["schemas"]["PoolStatus"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     updatePool: {
@@ -31126,14 +29273,7 @@ export interface operations {
                     "application/json": components["schemas"]["PoolStatus"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     deletePool: {
@@ -31154,14 +29294,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     listAllocations: {
@@ -31190,14 +29323,7 @@ export interface operations {
                     "application/json": components["schemas"]["AllocationList"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     requestAllocation: {
@@ -31228,14 +29354,7 @@ export interface operations {
                     "application/json": components["schemas"]["ResourceAllocation"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     getAllocation: {
@@ -31261,14 +29380,7 @@ export interface operations {
                     "application/json": components["schemas"]["ResourceAllocation"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     renewAllocation: {
@@ -31295,14 +29407,7 @@ export interface operations {
                     "application/json": components["schemas"]["ResourceAllocation"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     releaseAllocation: {
@@ -31325,14 +29430,7 @@ export interface operations {
                     "application/json": components["schemas"]["ResourceAllocation"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     listQuotas: {
@@ -31356,14 +29454,7 @@ export interface operations {
                     "application/json": components["schemas"]["QuotaList"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     getQuota: {
@@ -31386,14 +29477,7 @@ export interface operations {
                     "application/json": components["schemas"]["QuotaStatus"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     setQuota: {
@@ -31420,14 +29504,7 @@ export interface operations {
                     "application/json": components["schemas"]["QuotaStatus"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     deleteQuota: {
@@ -31448,14 +29525,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     getScheduler: {
@@ -31476,14 +29546,7 @@ export interface operations {
                     "application/json": components["schemas"]["SchedulerStatus"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     setSchedulerPolicy: {
@@ -31508,14 +29571,7 @@ export interface operations {
                     "application/json": components["schemas"]["SchedulerStatus"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     resetSchedulerPolicy: {
@@ -31536,14 +29592,7 @@ export interface operations {
                     "application/json": components["schemas"]["SchedulerStatus"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     compatGetBalancingStrategy: {
@@ -31564,14 +29613,7 @@ export interface operations {
                     "application/json": components["schemas"]["CompatBalancing"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     compatSetBalancingStrategy: {
@@ -31596,14 +29638,7 @@ export interface operations {
                     "application/json": components["schemas"]["CompatBalancing"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     listGpus: {
@@ -31624,14 +29659,7 @@ export interface operations {
                     "application/json": components["schemas"]["DeviceList"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     compatAgentStatus: {
@@ -31652,14 +29680,7 @@ export interface operations {
                     "application/json": components["schemas"]["CompatAgentStatus"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     listTaskTemplates: {
@@ -31683,14 +29704,7 @@ export interface operations {
                     "application/json": components["schemas"]["TaskTemplateList"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     getTaskTemplate: {
@@ -31716,14 +29730,7 @@ export interface operations {
                     "application/json": components["schemas"]["TaskTemplate"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     putTaskTemplate: {
@@ -31753,14 +29760,7 @@ export interface operations {
                     "application/json": components["schemas"]["TaskTemplate"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     deleteTaskTemplate: {
@@ -31784,14 +29784,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     renderTaskTemplate: {
@@ -31821,14 +29814,7 @@ export interface operations {
                     "application/json": components["schemas"]["TaskSpec"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     listLeases: {
@@ -31849,14 +29835,7 @@ export interface operations {
                     "application/json": components["schemas"]["LeaseList"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     evictLease: {
@@ -31879,14 +29858,7 @@ export interface operations {
                     "application/json": components["schemas"]["PeerLeaseStatus"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     readmitLease: {
@@ -31907,14 +29879,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     deleteLeaseVolumes: {
@@ -31935,14 +29900,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     getCostReport: {
@@ -31974,14 +29932,7 @@ export interface operations {
                     "application/json": components["schemas"]["CostReport"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     exportCostReport: {
@@ -32011,14 +29962,7 @@ export interface operations {
                     "text/csv": string;
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     listOwnerUsageRecords: {
@@ -32050,14 +29994,7 @@ export interface operations {
                     "application/json": components["schemas"]["OwnerUsageRecordList"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     listCostAdvice: {
@@ -32081,14 +30018,7 @@ export interface operations {
                     "application/json": components["schemas"]["CostAdviceList"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     listTasks: {
@@ -32119,14 +30049,7 @@ export interface operations {
                     "application/json": components["schemas"]["TaskPage"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     submitTasks: {
@@ -32157,14 +30080,7 @@ export interface operations {
                     "application/json": components["schemas"]["TaskList"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     getTaskQueue: {
@@ -32188,14 +30104,7 @@ export interface operations {
                     "application/json": components["schemas"]["TaskQueue"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     getTask: {
@@ -32221,14 +30130,7 @@ export interface operations {
                     "application/json": components["schemas"]["Task"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     removeTask: {
@@ -32249,14 +30151,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     stopTask: {
@@ -32282,14 +30177,7 @@ export interface operations {
                     "application/json": components["schemas"]["Task"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     getTaskLogs: {
@@ -32321,14 +30209,7 @@ export interface operations {
                     "text/event-stream": unknown;
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     listJobs: {
@@ -32353,14 +30234,7 @@ export interface operations {
                     "application/json": components["schemas"]["JobList"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     listJobRuns: {
@@ -32387,14 +30261,7 @@ export interface operations {
                     "application/json": components["schemas"]["TaskList"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     triggerJob: {
@@ -32421,14 +30288,7 @@ export interface operations {
                     "application/json": components["schemas"]["Task"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     pauseJob: {
@@ -32452,14 +30312,7 @@ export interface operations {
                     "application/json": components["schemas"]["JobView"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     resumeJob: {
@@ -32483,14 +30336,7 @@ export interface operations {
                     "application/json": components["schemas"]["JobView"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     runCommand: {
@@ -32521,14 +30367,7 @@ export interface operations {
                     "application/json": components["schemas"]["Task"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     getPortForwardTarget: {
@@ -32555,14 +30394,7 @@ export interface operations {
                     "application/json": components["schemas"]["ForwardTarget"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     listPlacements: {
@@ -32589,14 +30421,7 @@ export interface operations {
                     "application/json": components["schemas"]["PlacementList"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     explainTask: {
@@ -32619,14 +30444,7 @@ export interface operations {
                     "application/json": components["schemas"]["TaskExplanation"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     explainApp: {
@@ -32652,14 +30470,7 @@ export interface operations {
                     "application/json": components["schemas"]["AppExplanation"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     simulate: {
@@ -32687,14 +30498,7 @@ export interface operations {
                     "application/json": components["schemas"]["SimulationResult"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     getTaskFileLimits: {
@@ -32718,14 +30522,7 @@ export interface operations {
                     "application/json": components["schemas"]["TaskFileLimits"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     uploadTaskInput: {
@@ -32757,14 +30554,7 @@ export interface operations {
                     "application/json": components["schemas"]["TaskUpload"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     listTaskFiles: {
@@ -32787,14 +30577,7 @@ export interface operations {
                     "application/json": components["schemas"]["TaskFileList"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     downloadTaskFiles: {
@@ -32820,14 +30603,7 @@ export interface operations {
                     "application/octet-stream": string;
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     listClaims: {
@@ -32854,14 +30630,7 @@ export interface operations {
                     "application/json": components["schemas"]["ClaimList"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     createClaim: {
@@ -32892,14 +30661,7 @@ export interface operations {
                     "application/json": components["schemas"]["Claim"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     getClaim: {
@@ -32922,14 +30684,7 @@ export interface operations {
                     "application/json": components["schemas"]["Claim"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     removeClaim: {
@@ -32950,14 +30705,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     releaseClaim: {
@@ -32983,14 +30731,7 @@ export interface operations {
                     "application/json": components["schemas"]["Claim"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     listAdoptableApps: {
@@ -33011,14 +30752,7 @@ export interface operations {
                     "application/json": components["schemas"]["AdoptableAppList"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     adoptApp: {
@@ -33048,14 +30782,7 @@ export interface operations {
                     "application/json": components["schemas"]["AdoptResult"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     listFiles: {
@@ -33084,14 +30811,7 @@ export interface operations {
                     "application/json": components["schemas"]["FileListing"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     readFile: {
@@ -33118,14 +30838,7 @@ export interface operations {
                     "application/json": components["schemas"]["FileContent"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     compareCode: {
@@ -33155,14 +30868,7 @@ export interface operations {
                     "application/json": components["schemas"]["CommitDiff"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     getEdits: {
@@ -33185,14 +30891,7 @@ export interface operations {
                     "application/json": components["schemas"]["EditBranch"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     saveEdits: {
@@ -33222,14 +30921,7 @@ export interface operations {
                     "application/json": components["schemas"]["EditCommit"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     discardEdits: {
@@ -33253,14 +30945,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     downloadPatch: {
@@ -33286,14 +30971,7 @@ export interface operations {
                     "text/x-patch": string;
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     createTemporalLink: {
@@ -33318,14 +30996,7 @@ export interface operations {
                     "application/json": components["schemas"]["TemporalLink"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     createTemporalProfile: {
@@ -33346,14 +31017,7 @@ export interface operations {
                     "application/json": components["schemas"]["TemporalProfile"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     listAuditRecords: {
@@ -33386,14 +31050,7 @@ export interface operations {
                     "application/json": components["schemas"]["AuditRecordList"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     exportAuditRecords: {
@@ -33424,14 +31081,7 @@ export interface operations {
                     "application/x-ndjson": string;
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     getAuditCheckpoint: {
@@ -33452,14 +31102,7 @@ export interface operations {
                     "application/json": components["schemas"]["AuditCheckpoint"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     verifyAuditLog: {
@@ -33484,14 +31127,7 @@ export interface operations {
                     "application/json": components["schemas"]["AuditVerification"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     getNetwork: {
@@ -33512,14 +31148,7 @@ export interface operations {
                     "application/json": components["schemas"]["MembershipStatus"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     createNetwork: {
@@ -33543,14 +31172,7 @@ export interface operations {
                     "application/json": components["schemas"]["MembershipStatus"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     joinNetwork: {
@@ -33575,14 +31197,7 @@ export interface operations {
                     "application/json": components["schemas"]["MembershipStatus"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     leaveNetwork: {
@@ -33607,14 +31222,7 @@ export interface operations {
                     "application/json": components["schemas"]["MembershipStatus"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     renewNodeCertificate: {
@@ -33635,14 +31243,7 @@ export interface operations {
                     "application/json": components["schemas"]["MembershipStatus"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     listJoinTokens: {
@@ -33663,14 +31264,7 @@ export interface operations {
                     "application/json": components["schemas"]["JoinTokenList"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     createJoinToken: {
@@ -33698,14 +31292,7 @@ export interface operations {
                     "application/json": components["schemas"]["CreatedJoinToken"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     deleteJoinToken: {
@@ -33726,14 +31313,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     revokeNode: {
@@ -33758,14 +31338,7 @@ export interface operations {
                     "application/json": components["schemas"]["RevokedNode"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     changeAccessList: {
@@ -33792,14 +31365,7 @@ export interface operations {
                     "application/json": components["schemas"]["MembershipStatus"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
     setRemoteAccess: {
@@ -33824,14 +31390,7 @@ export interface operations {
                     "application/json": components["schemas"]["MembershipStatus"];
                 };
             };
-            default: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["ProblemDetails"];
-                };
-            };
+            default: components["responses"]["Problem"];
         };
     };
 }
