@@ -73,7 +73,7 @@ def failure(running: NodeProcess, kind: str, workflow_id: str, *words: str) -> t
     found = execute(running, kind, workflow_id, *words)
     assert found["status"] == "FAILED", found
     what = found["closeEvent"]["workflowExecutionFailedEventAttributes"]["failure"]
-    return what["applicationFailureInfo"]["type"], what["encodedAttributes"]["message"]
+    return what["applicationFailureInfo"]["type"], what["message"]
 
 
 def query(running: NodeProcess, workflow_id: str, name: str) -> Any:

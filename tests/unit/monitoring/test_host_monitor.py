@@ -57,8 +57,12 @@ async def test_requests_share_one_measurement():
     assert all(each is first for each in others)
 
 
-async def test_monitor_without_resources_ends(store):
-    await HostMonitor(HostMonitorSettings(**dict.fromkeys(RESOURCES, False))).run(store, "here", now)
+async def test_monitor_without_resources_records_nothing(store):
+    await (
+        HostMonitor(HostMonitorSettings(**dict.fromkeys(RESOURCES, False)))
+        .create_controller(store, "here", now)
+        .reconcile()
+    )
     assert await store.usage.list_host_history("here", 15, 0) == []
 
 
