@@ -1,7 +1,5 @@
 """Failed deployments are explained, held or rolled back, and repaired without touching healthy components."""
 
-import base64
-import json
 from pathlib import Path
 from typing import Any
 
@@ -84,8 +82,7 @@ def test_exited_component_is_explained_and_retry_resumes(
     failure = last_failure(running, "torn")
     assert failure["applicationFailureInfo"]["type"] == "InstanceExited"
     assert failure["applicationFailureInfo"]["nonRetryable"] is True
-    attributes = json.loads(base64.b64decode(failure["encodedAttributes"]["data"]))
-    assert attributes["message"].startswith("api exited with code 1")
+    assert failure["message"].startswith("InstanceExited: api exited with code 1")
     deployment = latest_deployment(running, "torn")
     assert (deployment["status"], deployment["failure"]["component"]) == ("failed", "api")
     assert {"reading the ledger", "the ledger is torn"} <= set(deployment["failure"]["log"])
