@@ -29,6 +29,7 @@ from iarnet.store.tables import app_usage, apps, host_usage, provider_usage, usa
 # SQLite has one writer, which a large report must not hold up.
 _SERIES_PER_TRANSACTION = 50
 _NO_REPLICA = -1
+_EXPIRY_INTERVAL = timedelta(minutes=1)
 _REPORT_RETENTION = timedelta(days=1)
 
 _REPORTS = select(usage_reports.c.report).order_by(usage_reports.c.kind, usage_reports.c.source)
@@ -56,13 +57,15 @@ class SqlUsageRepository:
 
     def __init__(self, database: Database) -> None:
         self._database = database
+        self._expired_at: dict[Table, datetime] = {}
 
     async def record(self, report: UsageReport) -> None:
         """Replace the source's report, delete expired rows, and add the report to the history in batches."""
 
         def work(connection: Connection) -> None:
-            connection.execute(_DELETE_OLD_REPORTS, {"before": report.time - _REPORT_RETENTION})
-            _delete_expired(connection, (app_usage, provider_usage), report.time)
+            if self._is_expiry_due(usage_reports, report.time):
+                connection.execute(_DELETE_OLD_REPORTS, {"before": report.time - _REPORT_RETENTION})
+                _delete_expired(connection, (app_usage, provider_usage), report.time)
             key = {"kind": report.kind, "source": report.source}
             upsert_row(connection, usage_reports, key, {"time": report.time, "report": report})
             totals = {"machine": report.machine, "applications": report.applications}
@@ -109,7 +112,8 @@ class SqlUsageRepository:
         """Delete expired rows, and add a measurement to the history of a node's host."""
 
         def work(connection: Connection) -> None:
-            _delete_expired(connection, (host_usage,), usage.measured_at)
+            if self._is_expiry_due(host_usage, usage.measured_at):
+                _delete_expired(connection, (host_usage,), usage.measured_at)
             series = [({"node": node}, usage.to_metrics())]
             _add_to_history(connection, host_usage, series, usage.measured_at, usage.over_s)
 
@@ -123,6 +127,11 @@ class SqlUsageRepository:
             return [_to_point(host_usage, row, node, None) for row in rows]
 
         return await self._database.read(work)
+
+    def _is_expiry_due(self, table: Table, now: datetime) -> bool:
+        if is_due := table not in self._expired_at or abs(now - self._expired_at[table]) >= _EXPIRY_INTERVAL:
+            self._expired_at[table] = now
+        return is_due
 
 
 def _delete_expired(connection: Connection, tables: Iterable[Table], now: datetime) -> None:

@@ -33,6 +33,7 @@ if TYPE_CHECKING:
     from workers.wiring.network_modes import MemberMode, NetworkMode
 
 _REFRESH_INTERVAL_S = 2.0
+_INTERVALS_WHILE_ALONE = 15
 _SWITCH_TIMEOUT_S = 15.0
 _RESTART_DELAY_S = 2.0
 log = structlog.get_logger()
@@ -283,9 +284,12 @@ class NetworkService:
         finally:
             for waiter in waiters:
                 waiter.set()
-        with suppress(TimeoutError):
-            async with asyncio.timeout(_REFRESH_INTERVAL_S):
-                await self._needs_refresh.wait()
+        for _ in range(_INTERVALS_WHILE_ALONE):
+            with suppress(TimeoutError):
+                async with asyncio.timeout(_REFRESH_INTERVAL_S):
+                    await self._needs_refresh.wait()
+            if self._needs_refresh.is_set() or self.membership.credentials or self._member_mode or mode.list_peers():
+                return
 
     def _check_tls(self, *, has_addresses: bool) -> None:
         """Report that TLS hides a node outside a network from its peers, if it looks for any."""
