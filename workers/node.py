@@ -1,6 +1,6 @@
 """The composition root: runs a whole node, or only its API or worker, in one process.
 
-Only this module and `workers.wiring` know which implementation is behind each interface.
+Only this module and `workers.adapters` know which implementation is behind each interface.
 """
 
 import asyncio
@@ -98,6 +98,29 @@ from iarnet.traffic.firewall.controller import FirewallController
 from iarnet.traffic.gateway.composite import CompositeGateway, create_refresh_controller
 from iarnet.traffic.gateway.mesh import GatewayMesh
 from workers import pools
+from workers.adapters import analysis
+from workers.adapters.alerts import create_alert_controllers
+from workers.adapters.backups import NodeBackups
+from workers.adapters.builds import create_builder_pool, register_build_methods
+from workers.adapters.certificate_issuers import CertificateIssuers
+from workers.adapters.control import NodeControl
+from workers.adapters.gateways import NodeGateways, create_peer_gateway, open_node_gateways
+from workers.adapters.host_providers import list_host_candidates
+from workers.adapters.kubernetes import NodeClusters
+from workers.adapters.local_cluster import ApiProviders, LocalCluster
+from workers.adapters.peer_providers import PeerProviderSupervisor
+from workers.adapters.previews import create_preview_controller
+from workers.adapters.providers import ProviderSupervisor
+from workers.adapters.providers_readonly import create_client_controller
+from workers.adapters.push import NodePushes
+from workers.adapters.quotas import create_reclaimer
+from workers.adapters.registries import create_registry_client
+from workers.adapters.relays import NodeRelays
+from workers.adapters.remote_gateways import RemoteGateways, get_gateway_image
+from workers.adapters.services import open_service_registry
+from workers.adapters.sharing import NodeSharing
+from workers.adapters.tasks import NodeTasks
+from workers.adapters.volumes import create_volume_janitor
 from workers.pools import ActivityGroups
 from workers.process import data_directory, node_mode, roles
 from workers.process.api_server import describe_console_link, format_docs_url, run_api_server
@@ -115,32 +138,9 @@ from workers.temporal import client, log_forwarding, replay, versioning
 from workers.temporal.adaptive_timeouts import AdaptiveTimeoutInterceptor
 from workers.temporal.database import check_database
 from workers.temporal.version_unpinning import create_unpinning_controller
-from workers.wiring import analysis
-from workers.wiring.alerts import create_alert_controllers
-from workers.wiring.backups import NodeBackups
-from workers.wiring.builds import create_builder_pool, register_build_methods
-from workers.wiring.certificate_issuers import CertificateIssuers
-from workers.wiring.control import NodeControl
-from workers.wiring.gateways import NodeGateways, create_peer_gateway, open_node_gateways
-from workers.wiring.host_providers import list_host_candidates
-from workers.wiring.kubernetes import NodeClusters
-from workers.wiring.local_cluster import ApiProviders, LocalCluster
-from workers.wiring.peer_providers import PeerProviderSupervisor
-from workers.wiring.previews import create_preview_controller
-from workers.wiring.providers import ProviderSupervisor
-from workers.wiring.providers_readonly import create_client_controller
-from workers.wiring.push import NodePushes
-from workers.wiring.quotas import create_reclaimer
-from workers.wiring.registries import create_registry_client
-from workers.wiring.relays import NodeRelays
-from workers.wiring.remote_gateways import RemoteGateways, get_gateway_image
-from workers.wiring.services import open_service_registry
-from workers.wiring.sharing import NodeSharing
-from workers.wiring.tasks import NodeTasks
-from workers.wiring.volumes import create_volume_janitor
 
 if TYPE_CHECKING:
-    from workers.wiring.network import NetworkService
+    from workers.adapters.network import NetworkService
 
 log = structlog.get_logger()
 
@@ -309,7 +309,7 @@ def _create_network(
     settings: Settings, adapters: NodeAdapters, servers: GrpcServers
 ) -> AbstractAsyncContextManager["NetworkService"]:
     from iarnet.providers.peer.dispatcher import register_provider_methods
-    from workers.wiring.network import open_network
+    from workers.adapters.network import open_network
 
     register_provider_methods(adapters.peer_methods, adapters.sharing.scopes)
     register_build_methods(

@@ -6,7 +6,7 @@ from pathlib import Path
 from api.context import ApiContext
 from iarnet.config.settings import Settings
 from iarnet.network.calls import NodePeerCalls
-from workers.wiring.tasks import create_task_service
+from workers.adapters.tasks import create_task_service
 
 
 def add_task_service(context: ApiContext, data_dir: Path, **task_settings: object) -> ApiContext:

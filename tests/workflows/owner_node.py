@@ -31,7 +31,7 @@ from iarnet.store.sql import SqlStore
 from tests.support.providers.docker_engine import IMAGE, engine_url, sweeping_client
 from tests.support.stores import new_store
 from workers import pools
-from workers.wiring.sharing import NodeSharing
+from workers.adapters.sharing import NodeSharing
 
 clock = partial(datetime.now, UTC)
 CAPACITY = Resources(cpu_millis=2000, memory_bytes=GIB)

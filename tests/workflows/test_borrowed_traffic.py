@@ -27,7 +27,7 @@ from tests.support.ports import find_free_port
 from tests.support.stores import new_store
 from tests.support.traffic.gateway_harness import GIT, eventually_closed, http_get
 from tests.workflows.owner_node import OwnerNode, build_spec, clock, open_owner, until
-from workers.wiring.gateways import open_node_gateways
+from workers.adapters.gateways import open_node_gateways
 
 pytestmark = [pytest.mark.docker, pytest.mark.slow]
 

@@ -27,7 +27,7 @@ from iarnet.traffic.gateway.base import Gateway
 from iarnet.traffic.gateway.envoy.process import local
 from iarnet.traffic.gateway.envoy.process.paths import EnvoyPaths, prepare_envoy_paths
 from tools.bench.load_generator import stop_process
-from workers.wiring.local_envoy import start_local_gateway
+from workers.adapters.local_envoy import start_local_gateway
 
 APP = "shop"
 COMPONENT = "api"

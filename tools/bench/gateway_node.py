@@ -7,7 +7,7 @@ from pathlib import Path
 
 from iarnet.store.factory import open_store
 from tools.bench.gateway_fixture import clock, make_secret_store, make_settings
-from workers.wiring.local_envoy import start_local_gateway
+from workers.adapters.local_envoy import start_local_gateway
 
 
 async def run(directory: Path) -> None:

@@ -15,7 +15,7 @@ from tools.bench.gateway_fixture import clock, free_port, open_store_with_app, r
 from tools.bench.load_generator import LoadGenerator, LoadReport
 from tools.bench.options import Options
 from tools.bench.report import BenchmarkResult
-from workers.wiring.services import open_service_registry
+from workers.adapters.services import open_service_registry
 
 RATE = 10_000
 _GOAL_MS = 100

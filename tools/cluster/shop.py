@@ -11,9 +11,9 @@ from iarnet.models.source import GitSource
 from iarnet.providers.docker_engine.registries import allow_any_pull
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from tools.cluster.hosts import ClusterError, run_program
+from workers.adapters.analysis import create_analyzer, create_source_store
+from workers.adapters.builds import create_builder
 from workers.node import utc_now
-from workers.wiring.analysis import create_analyzer, create_source_store
-from workers.wiring.builds import create_builder
 
 APP = "shop"
 PLACEMENT = (

@@ -24,7 +24,7 @@ from iarnet.analysis.service.project_paths import ProjectPathResolver
 from iarnet.config.sections import SocketAddress, TlsSettings
 from iarnet.config.settings import Settings
 from iarnet.errors import InvalidConfig, PrerequisiteMissing
-from workers.wiring.analysis import run_builtin_analysis
+from workers.adapters.analysis import run_builtin_analysis
 
 if TYPE_CHECKING:
     import grpc

@@ -18,7 +18,7 @@ from iarnet.store.sql import SqlStore
 from iarnet.tasks.jobs.service import MAX_BACKLOG, Job, JobService
 from iarnet.tasks.service import TaskService
 from tests.contract.store.builders import COMMIT, GIT, ManualClock, begin_input, provider_state, revision, spec
-from workers.wiring.tasks import create_task_policy
+from workers.adapters.tasks import create_task_policy
 
 ROOM = Resources(cpu_millis=4000, memory_bytes=4 * GIB)
 

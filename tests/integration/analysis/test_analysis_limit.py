@@ -15,7 +15,7 @@ from iarnet.models.analysis import Analysis
 from iarnet.rpc.analysis_pb2 import CodeAnalysisRequest
 from iarnet.rpc.analysis_pb2_grpc import CodeAnalysisServiceStub
 from iarnet.sources.base import SourceTree
-from workers.wiring.analysis import run_builtin_analysis
+from workers.adapters.analysis import run_builtin_analysis
 
 
 async def test_call_beyond_the_limit_is_refused_and_the_others_finish(tmp_path: Path) -> None:

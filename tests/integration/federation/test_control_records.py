@@ -67,7 +67,7 @@ from tests.support.network.members import Members, RunningMember, create_members
 from tests.support.network.network_credentials import InMemoryNetwork
 from tests.support.node.repository import repository
 from tests.support.stores import new_store
-from workers.wiring.sharing import NodeSharing
+from workers.adapters.sharing import NodeSharing
 
 SECRET = RecordedSecret(value="correct horse", version="ab" * 12)
 

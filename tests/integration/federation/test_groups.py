@@ -39,8 +39,8 @@ from tests.support.network.member_credentials import now
 from tests.support.network.members import RunningMember, create_members, wait_until
 from tests.support.stores import new_store
 from tests.workflows.owner_node import until
-from workers.wiring.sharing import create_sharing_policy
-from workers.wiring.tasks import create_task_policy
+from workers.adapters.sharing import create_sharing_policy
+from workers.adapters.tasks import create_task_policy
 
 TIMING = GroupTiming(tick_s=0.05, heartbeat_s=0.5, election_delay_s=0.05, silence_s=60, leaderless_s=600)
 TASK_BYTES = 256 * MIB

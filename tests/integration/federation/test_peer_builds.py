@@ -36,8 +36,8 @@ from tests.support.providers.private_registry import PASSWORD, USERNAME, run_pri
 from tests.support.providers.provider_harness import docker_harness
 from tests.support.stores import new_store
 from tests.workflows.owner_node import until
-from workers.wiring.builds import create_peer_builder, register_build_methods
-from workers.wiring.sharing import NodeSharing
+from workers.adapters.builds import create_peer_builder, register_build_methods
+from workers.adapters.sharing import NodeSharing
 
 __all__ = ["engine", "shop"]  # fixtures
 

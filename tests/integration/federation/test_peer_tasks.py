@@ -32,7 +32,7 @@ from tests.support.providers.peer_harness import BORROWER, PeerPair, create_peer
 from tests.support.providers.provider_harness import SingleImageSource
 from tests.support.stores import new_store
 from tests.workflows.owner_node import clock, until
-from workers.wiring.tasks import create_task_policy
+from workers.adapters.tasks import create_task_policy
 
 _LIMIT = Resources(cpu_millis=4000, memory_bytes=GIB)
 

@@ -22,8 +22,8 @@ from iarnet.rpc.peer_pb2 import ExchangeRequest
 from tests.integration.network.test_peer_exchange import Table
 from tests.integration.network.test_peer_links import listen
 from tests.support.network.member_credentials import Network, now
+from workers.adapters.network_modes import MemberMode
 from workers.process.grpc_server import run_in_background
-from workers.wiring.network_modes import MemberMode
 
 EXCHANGE = f"/{PEER_SERVICE}/ExchangePeers"
 HEALTH = "/grpc.health.v1.Health/Check"

@@ -21,7 +21,7 @@ from iarnet.providers.kubernetes.permissions import RULES, Rule
 from iarnet.providers.registry import registered_provider_info
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from tests.support.providers.kubernetes_cluster import KubernetesCluster
-from workers.wiring.kubernetes import NodeClusters
+from workers.adapters.kubernetes import NodeClusters
 
 
 def to_manifests(rules: Iterable[Rule]) -> list[dict[str, Any]]:

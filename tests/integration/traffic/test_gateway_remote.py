@@ -46,9 +46,9 @@ from tests.support.traffic.gateway_harness import (
     http_get,
     instance,
 )
-from workers.wiring.local_envoy import start_local_gateway
-from workers.wiring.remote_envoy import start_remote_gateway
-from workers.wiring.remote_gateways import DEFAULT_GATEWAY_IMAGE
+from workers.adapters.local_envoy import start_local_gateway
+from workers.adapters.remote_envoy import start_remote_gateway
+from workers.adapters.remote_gateways import DEFAULT_GATEWAY_IMAGE
 
 pytestmark = [pytest.mark.slow, pytest.mark.docker]
 

@@ -29,7 +29,7 @@ from tests.contract.store.builders import ManualClock
 from tests.support.stores import new_store
 from tests.support.traffic.certificate_signer import Signer
 from tests.support.traffic.http_backend import Backend, run_backend
-from workers.wiring.services import open_service_registry
+from workers.adapters.services import open_service_registry
 
 API, OTHER = ServiceId("default", "api"), ServiceId("default", "other")
 slow = pytest.mark.slow

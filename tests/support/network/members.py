@@ -19,8 +19,8 @@ from iarnet.network.membership.credentials import Credentials
 from iarnet.network.transport.listener import create_server_credentials
 from tests.support.network.member_credentials import now
 from tests.support.network.network_credentials import InMemoryNetwork
+from workers.adapters.network_modes import MemberMode
 from workers.process.grpc_server import run_in_background
-from workers.wiring.network_modes import MemberMode
 
 DEADLINE_S = 60
 

@@ -11,9 +11,6 @@ import iarnet.analysis.engine
 import iarnet.cli.main
 import iarnet.store.alembic_runner  # noqa: F401
 import tests.support.node.node_fork  # noqa: F401
-import workers.node
-import workers.wiring.local_envoy
-import workers.wiring.network  # noqa: F401
 from iarnet.runtime import gc_tuning
 
 # Garbage collection touches every object, which would defeat copy-on-write after the fork.

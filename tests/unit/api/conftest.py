@@ -42,8 +42,8 @@ from tests.support.providers.registries import OfflineRegistryClient
 from tests.support.stores import create_audit_log, new_store
 from tests.support.task_service import add_task_service
 from tests.unit.api.recording_gateway import RecordingGateway
+from workers.adapters.membership import open_membership
 from workers.payload_converter import DATA_CONVERTER
-from workers.wiring.membership import open_membership
 
 TOKEN = "correct-horse"
 BASE = "http://127.0.0.1:8083"

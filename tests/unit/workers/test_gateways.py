@@ -14,7 +14,7 @@ from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertex
 from iarnet.traffic.gateway.base import Gateway
 from iarnet.traffic.gateway.lazy import LazyGateway
 from tests.support.stores import new_store
-from workers.wiring.gateways import open_node_gateways
+from workers.adapters.gateways import open_node_gateways
 
 
 async def is_needed() -> bool:

@@ -26,10 +26,10 @@ from iarnet.store.sql import SqlStore
 from iarnet.traffic.gateway.noop import NoopGateway
 from tests.support.stores import new_store
 from tests.unit.monitoring.conftest import clock
-from workers.wiring.kubernetes import NodeClusters
-from workers.wiring.local_cluster import ApiProviders, LocalCluster
-from workers.wiring.providers import ProviderSupervisor
-from workers.wiring.remote_gateways import DEFAULT_GATEWAY_IMAGE, RemoteGateways
+from workers.adapters.kubernetes import NodeClusters
+from workers.adapters.local_cluster import ApiProviders, LocalCluster
+from workers.adapters.providers import ProviderSupervisor
+from workers.adapters.remote_gateways import DEFAULT_GATEWAY_IMAGE, RemoteGateways
 from workflows.runtime.search_attributes import NODE_SEARCH_ATTRIBUTE
 
 UNREACHABLE_REGISTRATION = ProviderRegistration(

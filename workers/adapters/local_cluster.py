@@ -7,7 +7,7 @@ from iarnet.errors import ProviderUnavailable
 from iarnet.models.provider import LOCAL_CLUSTER_ID
 from iarnet.providers.base import Provider, Providers
 from iarnet.providers.capabilities import check_provider_access
-from workers.wiring.kubernetes import NodeClusters
+from workers.adapters.kubernetes import NodeClusters
 
 _RETRY_INTERVAL_S = 2.0
 # Checking permissions takes about a hundred requests, and only an administrator can change the result.

@@ -10,8 +10,8 @@ from iarnet.config.settings import Settings
 from iarnet.models.provider import LOCAL_PROCESS_ID, LOCAL_VM_ID, ProviderInfo, ProviderType
 from iarnet.providers.base import Provider, SecretReader
 from iarnet.providers.docker.engine_info import parse_architecture
+from workers.adapters.analysis import create_downloader
 from workers.process import node_mode
-from workers.wiring.analysis import create_downloader
 
 
 @dataclass(frozen=True)

@@ -18,9 +18,9 @@ from iarnet.traffic.gateway.envoy.process.paths import EnvoyPaths, prepare_envoy
 from iarnet.traffic.gateway.envoy.xds.server import AdsServer
 from iarnet.traffic.gateway.mesh import GatewayMesh
 from iarnet.traffic.gateway.tunnels.sync import TunnelSync
+from workers.adapters.request_tracing import create_request_tracing
+from workers.adapters.tunnels import create_tunnel_host
 from workers.process.node_mode import get_local_provider_id
-from workers.wiring.request_tracing import create_request_tracing
-from workers.wiring.tunnels import create_tunnel_host
 
 
 async def start_local_gateway(

@@ -21,8 +21,8 @@ from iarnet.runtime.ssrf_guard import HostAllowlist
 from iarnet.secrets.encrypted_store import EncryptedSecretStore
 from iarnet.sources.base import SourceStore
 from iarnet.store.base import Clock, Store
-from workers.wiring.analysis import create_downloader
-from workers.wiring.registries import create_registry_client
+from workers.adapters.analysis import create_downloader
+from workers.adapters.registries import create_registry_client
 
 
 def create_builder_pool(

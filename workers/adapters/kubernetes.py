@@ -14,7 +14,7 @@ from iarnet.providers.base import Provider
 from iarnet.providers.docker.engine_info import parse_architecture
 from iarnet.providers.kubernetes.credentials import ServiceAccount
 from iarnet.secrets.base import SecretStore
-from workers.wiring.registries import create_registry_client
+from workers.adapters.registries import create_registry_client
 
 if TYPE_CHECKING:
     from iarnet.providers.kubernetes.client import KubernetesClient

@@ -26,7 +26,7 @@ from iarnet.traffic.gateway.base import Gateway
 from iarnet.traffic.gateway.cluster import ClusterGateway
 from iarnet.traffic.gateway.envoy.process.local import find_envoy_binary
 from iarnet.traffic.gateway.mesh import GatewayMesh
-from workers.wiring.kubernetes import detect_envoy_architecture
+from workers.adapters.kubernetes import detect_envoy_architecture
 
 if TYPE_CHECKING:
     from iarnet.traffic.gateway.tunnels.pods import PodTunnels

@@ -15,7 +15,7 @@ from iarnet.runtime.controllers import Controller
 
 if TYPE_CHECKING:
     from iarnet.traffic.gateway.tunnels.relays import Relays
-    from workers.wiring.network import NetworkService
+    from workers.adapters.network import NetworkService
 
 _METHOD = "gateway.relay"
 _CHECK_INTERVAL_S = 2.0

@@ -27,7 +27,7 @@ from iarnet.tasks.jobs.service import JobService
 from iarnet.tasks.port_forwarder import ClaimPortForwarder
 from iarnet.tasks.runner import TaskRunner
 from iarnet.tasks.service import TaskService
-from workers.wiring.jobs import create_job_controller
+from workers.adapters.jobs import create_job_controller
 
 
 class NodeTasks:

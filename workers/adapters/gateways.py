@@ -138,6 +138,6 @@ def _import_process_control() -> tuple[
 def _import_local_envoy() -> Callable[
     [AsyncExitStack, Settings, Store, SecretStore, GatewayMesh | None], Awaitable[Gateway]
 ]:
-    from workers.wiring.local_envoy import start_local_gateway
+    from workers.adapters.local_envoy import start_local_gateway
 
     return start_local_gateway

@@ -144,7 +144,7 @@ class RemoteGateways:
 
 
 def _import_cluster_gateway() -> Callable[..., AbstractAsyncContextManager[Gateway]]:
-    from workers.wiring.cluster_gateway import open_cluster_gateway
+    from workers.adapters.cluster_gateway import open_cluster_gateway
 
     return open_cluster_gateway
 
@@ -152,7 +152,7 @@ def _import_cluster_gateway() -> Callable[..., AbstractAsyncContextManager[Gatew
 def _import_remote_envoy() -> Callable[
     [AsyncExitStack, Settings, Store, SecretStore, str, GatewayContainer, GatewayMesh | None, str], Awaitable[Gateway]
 ]:
-    from workers.wiring.remote_envoy import start_remote_gateway
+    from workers.adapters.remote_envoy import start_remote_gateway
 
     return start_remote_gateway
 

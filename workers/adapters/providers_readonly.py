@@ -7,7 +7,7 @@ from iarnet.models.provider import LOCAL_CLUSTER_ID
 from iarnet.providers.registry import ProviderRegistry
 from iarnet.runtime.controllers import Controller
 from iarnet.store.base import Store
-from workers.wiring.local_cluster import LocalCluster
+from workers.adapters.local_cluster import LocalCluster
 
 _SYNC_INTERVAL_S = 2.0
 

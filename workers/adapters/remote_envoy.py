@@ -21,8 +21,8 @@ from iarnet.traffic.gateway.envoy.process.remote import REMOTE_ACCESS_LOG, Remot
 from iarnet.traffic.gateway.envoy.xds.server import AdsServer
 from iarnet.traffic.gateway.mesh import GatewayMesh
 from iarnet.traffic.gateway.tunnels.sync import TunnelSync
-from workers.wiring.request_tracing import create_request_tracing
-from workers.wiring.tunnels import create_tunnel_host
+from workers.adapters.request_tracing import create_request_tracing
+from workers.adapters.tunnels import create_tunnel_host
 
 _REMOVE_TIMEOUT_S = 10.0
 

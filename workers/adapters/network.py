@@ -1,6 +1,6 @@
 """Connects a node to other nodes: membership, discovery, the peer port, and gossip or the plaintext exchange.
 
-gRPC is imported in the background, through `workers.wiring.network_modes`, so that startup does not wait for it.
+gRPC is imported in the background, through `workers.adapters.network_modes`, so that startup does not wait for it.
 """
 
 import asyncio
@@ -26,11 +26,11 @@ from iarnet.network.discovery import check_static_addresses, run_discovery
 from iarnet.network.membership.service import Membership
 from iarnet.network.peer_sink import open_peer_sink
 from iarnet.store.base import Store
+from workers.adapters.membership import open_membership
 from workers.process.grpc_server import GrpcServers, run_in_background
-from workers.wiring.membership import open_membership
 
 if TYPE_CHECKING:
-    from workers.wiring.network_modes import MemberMode, NetworkMode
+    from workers.adapters.network_modes import MemberMode, NetworkMode
 
 _REFRESH_INTERVAL_S = 2.0
 _INTERVALS_WHILE_ALONE = 15
@@ -220,7 +220,7 @@ class NetworkService:
         return [peer.info.address for peer in members[:MAX_ADDRESSES]]
 
     def _create_mode(self, credentials: NodeCredentials | None, info: NodeInfo) -> "NetworkMode":
-        from workers.wiring.network_modes import MemberMode, PlaintextMode
+        from workers.adapters.network_modes import MemberMode, PlaintextMode
 
         if credentials is None:
             return PlaintextMode(self._settings, info, self._sink, self._clock)
@@ -350,4 +350,4 @@ class NetworkService:
 
 
 def _import_modes() -> None:
-    import workers.wiring.network_modes  # noqa: F401
+    import workers.adapters.network_modes  # noqa: F401

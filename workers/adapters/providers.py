@@ -40,10 +40,10 @@ from iarnet.providers.registry import ProviderRegistry, local_provider_info, reg
 from iarnet.runtime import fault_injection
 from iarnet.runtime.controllers import IDLE_S, Controller, ControllerRunner
 from iarnet.store.base import Clock, Store
+from workers.adapters.host_providers import HostProviderCandidate
+from workers.adapters.local_cluster import LocalCluster
+from workers.adapters.remote_gateways import RemoteGateways
 from workers.recovery.missing_workflows import end_provider_watch, ensure_provider_watch
-from workers.wiring.host_providers import HostProviderCandidate
-from workers.wiring.local_cluster import LocalCluster
-from workers.wiring.remote_gateways import RemoteGateways
 
 _SYNC_INTERVAL_S = 2.0
 _GATEWAY_IMAGE_TIMEOUT_S = 30.0

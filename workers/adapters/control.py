@@ -26,11 +26,11 @@ from iarnet.providers.capabilities import require_host_ports
 from iarnet.secrets.base import SecretStore
 from iarnet.store.base import Clock, Store
 from iarnet.traffic.gateway.base import Gateways
-from workers.wiring.peer_providers import PeerProviderSupervisor
-from workers.wiring.sharing import NodeSharing
+from workers.adapters.peer_providers import PeerProviderSupervisor
+from workers.adapters.sharing import NodeSharing
 
 if TYPE_CHECKING:
-    from workers.wiring.network import NetworkService
+    from workers.adapters.network import NetworkService
 
 _NETWORK_START_TIMEOUT_S = 30.0
 _PORT_RELEASE_TIMEOUT_S = 5.0
