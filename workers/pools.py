@@ -36,10 +36,20 @@ class ActivityGroups:
         node_local: Use resources that only this node can reach.
     """
 
-    shared: Sequence[Any]
-    node_local: Sequence[Any]
-    watches: Sequence[Any]
-    builds: Sequence[Any]
+    shared: Sequence[Any] = ()
+    node_local: Sequence[Any] = ()
+    watches: Sequence[Any] = ()
+    builds: Sequence[Any] = ()
+
+
+def merge_activities(groups: Sequence[ActivityGroups]) -> ActivityGroups:
+    """Return the activities of all `groups` together."""
+    return ActivityGroups(
+        shared=[each for group in groups for each in group.shared],
+        node_local=[each for group in groups for each in group.node_local],
+        watches=[each for group in groups for each in group.watches],
+        builds=[each for group in groups for each in group.builds],
+    )
 
 
 def create_workers(

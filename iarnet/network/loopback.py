@@ -12,12 +12,11 @@ from iarnet.network.base import CALL_TIMEOUT_S, PeerCalls, PeerMethods, PeerStre
 class LoopbackCalls:
     """Implements `PeerCalls`. Calls to other members are passed on to `remote`.
 
-    Attributes:
-        get_member: Returns this node's identity, or None while it is not a member.
+    `get_member` returns this node's identity, or None while it is not a member.
     """
 
-    def __init__(self, remote: PeerCalls, methods: PeerMethods) -> None:
-        self.get_member: Callable[[], Member | None] = lambda: None
+    def __init__(self, remote: PeerCalls, methods: PeerMethods, get_member: Callable[[], Member | None]) -> None:
+        self._get_member = get_member
         self._remote = remote
         self._methods = methods
 
@@ -31,7 +30,7 @@ class LoopbackCalls:
         timeout_s: float = CALL_TIMEOUT_S,
     ) -> bytes:
         """Call a method. See `PeerCalls.call`."""
-        member = self.get_member()
+        member = self._get_member()
         if member is None or member.id != node_id:
             return await self._remote.call(node_id, method, payload, provider_id=provider_id, timeout_s=timeout_s)
         # A task of its own, as a remote handler has, so that it shares no context variables with its caller.
@@ -47,7 +46,7 @@ class LoopbackCalls:
         self, node_id: str, method: str, payload: bytes = b"", *, provider_id: str = ""
     ) -> AbstractAsyncContextManager[PeerStream]:
         """Open a stream. See `PeerCalls.open_stream`."""
-        member = self.get_member()
+        member = self._get_member()
         if member is None or member.id != node_id:
             return self._remote.open_stream(node_id, method, payload, provider_id=provider_id)
         return self._open_own_stream(member, method, payload, provider_id)

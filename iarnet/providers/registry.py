@@ -2,7 +2,7 @@
 
 import asyncio
 import tempfile
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from contextlib import aclosing
 from pathlib import Path
 from urllib.parse import urlsplit
@@ -25,13 +25,20 @@ class ProviderRegistry:
     """Creates and holds a node's providers. Implements `Providers`.
 
     `owner` labels everything that the providers create. Credential files are deleted when their provider is removed.
+    `factories` create the providers of other types than Docker.
 
     Attributes:
         connect_discovered: Called with an unknown ID. It adds the provider if a peer offers one with that ID.
     """
 
     def __init__(
-        self, *, node: str, owner: str, secrets: SecretReader, docker: DockerOptions = DockerOptions()
+        self,
+        *,
+        node: str,
+        owner: str,
+        secrets: SecretReader,
+        docker: DockerOptions = DockerOptions(),
+        factories: Mapping[ProviderType, ProviderFactory] | None = None,
     ) -> None:
         self.connect_discovered: Callable[[str], None] = lambda provider_id: None
         self._node = node
@@ -39,6 +46,7 @@ class ProviderRegistry:
         self._machine = docker.machine
         self._docker = DockerProviderFactory(owner, secrets, docker)
         self._factories: dict[ProviderType, ProviderFactory] = {"docker": self._docker, "vm": self._docker}
+        self._factories |= factories or {}
         self._providers: dict[str, Provider] = {}
         self._registrations: dict[str, ProviderRegistration] = {}
         self._directories: dict[str, tempfile.TemporaryDirectory[str]] = {}
@@ -80,10 +88,6 @@ class ProviderRegistry:
                 return provider
             await provider.aclose()
         return None
-
-    def add_factory(self, provider_type: ProviderType, factory: ProviderFactory) -> None:
-        """Accept registrations of another provider type. Docker is built in."""
-        self._factories[provider_type] = factory
 
     def add(self, provider: Provider) -> None:
         """Add an existing provider object. Raises `AlreadyExists`."""

@@ -2,7 +2,7 @@
 
 import asyncio
 import time
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 from typing import NamedTuple
@@ -48,26 +48,39 @@ class _Pause(NamedTuple):
 class TaskDispatcher:
     """Starts the tasks that fit. Several nodes may dispatch from one store.
 
-    Attributes:
+    Args:
+        wakeup: Setting it has the effect of `wake`.
         on_dispatch: Called after each pass, with the IDs of the providers that the waiting tasks need.
+        on_preempt: Called after victims have been marked. Those of this node are stopped by their own attempts.
+
+    Attributes:
         reservations: The owners of peers' providers.
         preemptor: Carries out preemptions.
         turns: Holds back the work of groups until it has the turn.
     """
 
     def __init__(
-        self, store: Store, workflows: TaskWorkflows, reservations: TaskReservations, policy: TaskPolicy, clock: Clock
+        self,
+        store: Store,
+        workflows: TaskWorkflows,
+        reservations: TaskReservations,
+        policy: TaskPolicy,
+        clock: Clock,
+        *,
+        wakeup: asyncio.Event | None = None,
+        on_dispatch: Callable[[frozenset[str]], None] = lambda provider_ids: None,
+        on_preempt: Callable[[], Awaitable[None]] | None = None,
     ) -> None:
-        self.on_dispatch: Callable[[frozenset[str]], None] = lambda provider_ids: None
+        self._on_dispatch = on_dispatch
         self.reservations = reservations
-        self.preemptor = TaskPreemptor(store.tasks, reservations, policy.node, clock, self.wake)
+        self.preemptor = TaskPreemptor(store.tasks, reservations, policy.node, clock, self.wake, on_preempt)
         self.turns = GroupTurns(self.wake)
         self._store = store
         self._workflows = workflows
         self._policy = policy
         self._clock = clock
         self._contexts = PlacementContexts(store, policy.node, policy.placement)
-        self._dispatch_due = asyncio.Event()
+        self._dispatch_due = wakeup or asyncio.Event()
         self._notices_due = asyncio.Event()
         self._pauses: dict[str, _Pause] = {}
         self._peers = PeerRequests(store.tasks, reservations, policy.max_concurrent, self.wake)
@@ -120,7 +133,7 @@ class TaskDispatcher:
             else:
                 self.turns.offer((), ())
                 self._awaited = frozenset()
-                self.on_dispatch(self._awaited)
+                self._on_dispatch(self._awaited)
             return bool(queued)
         finally:
             self._notices_due.set()
@@ -231,7 +244,7 @@ class TaskDispatcher:
         # An owner may yet refuse, and another pass follows its answer. Until then, the result is provisional.
         is_provisional = bool(pending or self._peers.list_pending())
         self._awaited = (self._awaited if is_provisional else frozenset()).union(*(d.awaited for d in decisions))
-        self.on_dispatch(self._awaited)
+        self._on_dispatch(self._awaited)
         changed = (d for d in decisions if d.reason not in ("", waiting[d.task_id].message))
         await tasks.set_messages(
             {d.task_id: d.reason for d in changed if not (is_provisional and waiting[d.task_id].message)}

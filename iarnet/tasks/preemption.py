@@ -25,16 +25,18 @@ log = structlog.get_logger()
 
 
 class TaskPreemptor:
-    """Marks the victims on this node's providers, and asks owners to preempt on theirs.
-
-    Attributes:
-        on_preempt: Called after victims have been marked. Those of this node are stopped by their own attempts.
-    """
+    """Marks the victims on this node's providers, and asks owners to preempt on theirs."""
 
     def __init__(
-        self, tasks: TaskRepository, owners: TaskReservations, node: str, clock: Clock, on_change: Callable[[], None]
+        self,
+        tasks: TaskRepository,
+        owners: TaskReservations,
+        node: str,
+        clock: Clock,
+        on_change: Callable[[], None],
+        on_preempt: Callable[[], Awaitable[None]] | None,
     ) -> None:
-        self.on_preempt: Callable[[], Awaitable[None]] | None = None
+        self._on_preempt = on_preempt
         self._tasks = tasks
         self._owners = owners
         self._node = node
@@ -79,8 +81,8 @@ class TaskPreemptor:
         await self._tasks.preempt(decision.victims, preemption)
         fault_injection.crash_if_fault_armed("task.preempted")
         log.info("preempting", task=task.id, victims=[lease.instance for lease in decision.victims])
-        if self.on_preempt:
-            await self.on_preempt()
+        if self._on_preempt:
+            await self._on_preempt()
 
     async def _ask_owners(self, task: Task, providers: Sequence[ProviderInfo]) -> None:
         """Ask one owner after the other, so that only one preempts, and then pause."""

@@ -12,7 +12,7 @@ from typing import Any
 
 from temporalio.client import Client
 
-from activities.leases import LeaseActivities
+from activities.leases import LeaseActivities, notify_lease_workflow
 from iarnet.config.devices import DeviceSettings
 from iarnet.config.settings import Settings
 from iarnet.config.sharing import SharingSettings
@@ -75,9 +75,8 @@ class OwnerNode:
             yield
 
     def _create_sharing(self) -> NodeSharing:
-        sharing = NodeSharing(self.settings, self.store, self.secrets, self.providers, self.name, clock)
-        sharing.client = self.client
-        return sharing
+        notify = partial(notify_lease_workflow, self.client, self.settings.node_name)
+        return NodeSharing(self.settings, self.store, self.secrets, self.providers, self.name, clock, notify=notify)
 
 
 @asynccontextmanager

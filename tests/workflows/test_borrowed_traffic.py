@@ -27,7 +27,7 @@ from tests.support.ports import find_free_port
 from tests.support.stores import new_store
 from tests.support.traffic.gateway_harness import GIT, eventually_closed, http_get
 from tests.workflows.owner_node import OwnerNode, build_spec, clock, open_owner, until
-from workers.adapters.gateways import open_node_gateways
+from workers.adapters.gateways import NodeGateways, open_local_gateway
 
 pytestmark = [pytest.mark.docker, pytest.mark.slow]
 
@@ -79,7 +79,11 @@ async def lender(client: Client, tmp_path: Path) -> AsyncIterator[Lender]:
         node.provider.info = node.provider.info.model_copy(
             update={"capabilities": node.provider.info.capabilities.model_copy(update={"gateway": True})}
         )
-        gateways = await stack.enter_async_context(open_node_gateways(node.settings, node.store, node.secrets))
+        gateways, local = (
+            NodeGateways(node.store.traffic),
+            open_local_gateway(node.settings, node.store, node.secrets),
+        )
+        gateways.add(LOCAL_PROVIDER_ID, await stack.enter_async_context(local))
         methods = PeerMethods()
         service = BorrowedGateways(node.sharing.scopes, node.store.traffic, gateways)
         service.register(methods)

@@ -1,4 +1,4 @@
-"""Wiring of a Kubernetes provider's gateway. A node imports this module only once it uses a cluster."""
+"""A Kubernetes provider's gateway. A node imports this module only once it uses a cluster."""
 
 import asyncio
 from collections.abc import AsyncIterator, Collection
@@ -47,12 +47,12 @@ async def open_cluster_gateway(
     `engines` are the node's current Docker providers, one of which builds the pods' image for `images` to push.
     """
     assert isinstance(provider, KubernetesProvider)
-    native = KubernetesGateway(provider.cluster, store, secrets)
+    select_backends = partial(_select_backends, provider, store) if mesh else None
+    native = KubernetesGateway(provider.cluster, store, secrets, select_backends=select_backends)
     gateway: Gateway = native
     if mesh:
         pods = ClusterGatewayPods(provider.cluster, partial(_ensure_image, provider, settings, images, engines))
         load_tunnels = partial(asyncio.to_thread, _create_tunnels, provider.info.id, pods, settings, mesh)
-        native.select_backends = partial(_select_backends, provider, store)
         gateway = ClusterGateway(
             native,
             store.traffic,
@@ -79,9 +79,7 @@ def _create_tunnels(
 ) -> "PodTunnels":
     from iarnet.traffic.gateway.tunnels.pods import PodTunnels
 
-    return PodTunnels(
-        provider_id, pods, access_log=settings.gateway.access_log, is_revoked=lambda node_id: mesh.is_revoked(node_id)
-    )
+    return PodTunnels(provider_id, pods, access_log=settings.gateway.access_log, is_revoked=mesh.is_revoked)
 
 
 async def _select_backends(provider: KubernetesProvider, store: Store, app: str) -> dict[str, Backend]:

@@ -1,4 +1,4 @@
-"""Wiring of the node's gateways. The local Envoy starts with the first service or domain."""
+"""The node's gateways. The local Envoy starts with the first service or domain."""
 
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING
 
 from iarnet.config.settings import Settings
 from iarnet.errors import GatewayRefused
-from iarnet.models.provider import LOCAL_PROVIDER_ID
 from iarnet.network.base import PeerCalls
 from iarnet.secrets.base import SecretStore
 from iarnet.store.base import Store
@@ -24,45 +23,36 @@ from workers.process.node_mode import get_local_provider_id
 if TYPE_CHECKING:
     from iarnet.providers.peer.provider import PeerProvider
 
-ListRemoteGateways = Callable[[], Mapping[str, Gateway]]
-
 
 class NodeGateways:
-    """The gateways of a node, by provider.
+    """The current gateways of a node, by provider. A provider without a gateway only keeps `traffic` up to date."""
 
-    `list_remote` returns the current gateways of remote providers. Those without a gateway keep `traffic` up to date.
-    """
-
-    def __init__(
-        self,
-        local: Gateway,
-        list_remote: ListRemoteGateways = dict,
-        provider_id: str = LOCAL_PROVIDER_ID,
-        traffic: TrafficRepository | None = None,
-    ) -> None:
-        self.local = local
-        self._provider_id = provider_id
-        self._list_remote = list_remote
+    def __init__(self, traffic: TrafficRepository) -> None:
         self._traffic = traffic
+        self._gateways: dict[str, Gateway] = {}
+
+    def add(self, provider_id: str, gateway: Gateway) -> None:
+        """Use a gateway for a provider."""
+        self._gateways[provider_id] = gateway
+
+    def remove(self, provider_id: str) -> None:
+        """Forget a provider's gateway, if it has one."""
+        self._gateways.pop(provider_id, None)
 
     def all(self) -> Mapping[str, Gateway]:
-        """Return the local and remote gateways by provider ID."""
-        return {self._provider_id: self.local, **self._list_remote()}
+        """Return a snapshot of the gateways by provider ID."""
+        return dict(self._gateways)
 
     def get(self, provider_id: str) -> Gateway:
         """Return a provider's gateway, or a no-op gateway if it has none."""
-        return self.all().get(provider_id) or NoopGateway(self._traffic, provider_id)
+        return self._gateways.get(provider_id) or NoopGateway(self._traffic, provider_id)
 
 
 @asynccontextmanager
-async def open_node_gateways(
-    settings: Settings,
-    store: Store,
-    secrets: SecretStore,
-    list_remote: ListRemoteGateways = dict,
-    mesh: GatewayMesh | None = None,
-) -> AsyncIterator[NodeGateways]:
-    """Provide the node's gateways for the duration of the block.
+async def open_local_gateway(
+    settings: Settings, store: Store, secrets: SecretStore, mesh: GatewayMesh | None = None
+) -> AsyncIterator[Gateway]:
+    """Provide the gateway of the node's own machine for the duration of the block.
 
     Envoy keeps running afterward unless it has no services. If the gateway was disabled while Envoy is running, Envoy
     stays managed until its apps have been redeployed without it.
@@ -73,7 +63,7 @@ async def open_node_gateways(
         settings.gateway.enabled or await _retain_envoy_if_used(settings, store)
     )
     if not is_enabled:
-        yield NodeGateways(noop, list_remote, provider_id, store.traffic)
+        yield noop
         return
     async with AsyncExitStack() as stack:
         # Stop an idle Envoy that a crashed process left running, and that this one never needed.
@@ -82,7 +72,7 @@ async def open_node_gateways(
         lazy = LazyGateway(partial(_start_envoy, stack, settings, store, secrets, mesh), used, noop)
         stack.push_async_callback(lazy.aclose)
         await lazy.start_if_needed()
-        yield NodeGateways(lazy, list_remote, provider_id, store.traffic)
+        yield lazy
 
 
 def create_peer_gateway(store: Store, calls: PeerCalls, mesh: GatewayMesh, provider: "PeerProvider") -> Gateway:

@@ -1,4 +1,4 @@
-"""Wiring of Kubernetes providers. A node imports their code only once it uses a cluster."""
+"""Kubernetes providers. A node imports their code only once it uses a cluster."""
 
 import asyncio
 import platform

@@ -1,4 +1,4 @@
-"""Wiring of the local Envoy and its control plane. Imported lazily, because its dependencies take 0.3 s to load."""
+"""The local Envoy and its control plane. Imported lazily, because its dependencies take 0.3 s to load."""
 
 import asyncio
 from contextlib import AsyncExitStack

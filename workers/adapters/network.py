@@ -19,14 +19,14 @@ from iarnet.errors import Conflict, IarnetError, InvalidConfig, NodeUnreachable,
 from iarnet.models.network import NodeInfo, Peer
 from iarnet.network.addresses import MAX_ADDRESSES, filter_peer_addresses, parse_peer_address
 from iarnet.network.advertised_address import resolve_advertised_address
-from iarnet.network.base import NodeCredentials, PeerMethods, PeerSink
-from iarnet.network.calls import NodePeerCalls
+from iarnet.network.base import NodeCredentials, PeerSink
 from iarnet.network.description import check_node_id, describe_node, get_update_gap_s
 from iarnet.network.discovery import check_static_addresses, run_discovery
 from iarnet.network.membership.service import Membership
 from iarnet.network.peer_sink import open_peer_sink
 from iarnet.store.base import Store
 from workers.adapters.membership import open_membership
+from workers.adapters.network_handle import NetworkHandle
 from workers.process.grpc_server import GrpcServers, run_in_background
 
 if TYPE_CHECKING:
@@ -45,12 +45,12 @@ async def open_network(
     store: Store,
     servers: GrpcServers,
     clock: Callable[[], datetime],
-    calls: NodePeerCalls,
-    methods: PeerMethods,
-) -> AsyncIterator["NetworkService"]:
+    handle: NetworkHandle,
+    on_membership_change: Callable[[], Awaitable[None]],
+) -> AsyncIterator[None]:
     """Run the node's network in the background during the block, and announce its departure at the end.
 
-    While the node is a member, `calls` reaches other members, and they can call `methods`.
+    `on_membership_change` is awaited before a change of the membership or its lists is reported as in effect.
 
     Raises:
         InvalidConfig: The node's identity is damaged or is not `agent.node_id`, or a configured address is refused.
@@ -60,12 +60,15 @@ async def open_network(
         sink = await stack.enter_async_context(open_peer_sink(store.peers, settings.node_name))
         membership = await stack.enter_async_context(open_membership(settings, clock, store.events))
         check_node_id(settings, membership.node_id)
-        service = membership.hooks = NetworkService(settings, store, sink, membership, servers, clock, calls, methods)
+        service = membership.hooks = NetworkService(
+            settings, store, sink, membership, servers, clock, handle, on_membership_change
+        )
         if settings.analysis_address:
             await stack.enter_async_context(run_in_background(servers.serve_analysis(), "gRPC server"))
         await stack.enter_async_context(run_in_background(service.run(), "network service"))
         stack.push_async_callback(service.announce_departure)
-        yield service
+        handle.connect(service)
+        yield
 
 
 class NetworkService:
@@ -74,7 +77,6 @@ class NetworkService:
     Attributes:
         membership: The node's identity and membership.
         advertised_address: The peer address that other nodes dial, or empty.
-        on_membership_change: Awaited before a change of the membership or its lists is reported as in effect.
     """
 
     def __init__(
@@ -85,19 +87,19 @@ class NetworkService:
         membership: Membership,
         servers: GrpcServers,
         clock: Callable[[], datetime],
-        calls: NodePeerCalls,
-        methods: PeerMethods,
+        handle: NetworkHandle,
+        on_membership_change: Callable[[], Awaitable[None]],
     ) -> None:
         self.membership = membership
         self.advertised_address = ""
-        self.on_membership_change: Callable[[], Awaitable[None]] | None = None
+        self._on_membership_change = on_membership_change
         self._settings = settings
         self._store = store
         self._sink = sink
         self._servers = servers
         self._clock = clock
-        self._calls = calls
-        self._methods = methods
+        self._calls = handle.calls
+        self._methods = handle.methods
         self._mode: NetworkMode | None = None
         self._member_mode: MemberMode | None = None
         self._credentials: NodeCredentials | None = None
@@ -163,9 +165,8 @@ class NetworkService:
         if self._member_mode:
             self._member_mode.engine.refresh_credentials()
         await self._wait_for_refresh()
-        if self.on_membership_change:
-            with suppress(StoreUnavailable):  # it also runs periodically
-                await self.on_membership_change()
+        with suppress(StoreUnavailable):  # it also runs periodically
+            await self._on_membership_change()
 
     async def probe_address(self, address: str) -> None:
         """Open and close a link. Raises like `Dialer.dial`."""

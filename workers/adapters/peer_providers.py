@@ -11,17 +11,16 @@ from temporalio.client import Client
 from temporalio.service import RPCError
 
 from iarnet.errors import IarnetError
-from iarnet.models.network import LIVE_STATUSES, NodeInfo, Peer
+from iarnet.federation.sharing.controllers import ControlTable
+from iarnet.models.network import LIVE_STATUSES, Peer
 from iarnet.models.provider import ProviderHealth, ProviderInfo, ProviderState
 from iarnet.models.sharing import join_remote_id
 from iarnet.monitoring.registry import ProviderMonitorRegistry
-from iarnet.network.base import PeerCalls
-from iarnet.providers.base import SecretReader
 from iarnet.providers.peer.candidates import describe_adopted_provider, describe_peer_providers
-from iarnet.providers.registry import ProviderRegistry
 from iarnet.runtime.controllers import IDLE_S, Controller
-from iarnet.store.base import Clock, Store
-from iarnet.traffic.gateway.base import Gateway
+from workers.adapters.gateways import create_peer_gateway
+from workers.adapters.local import LocalAdapters
+from workers.process.node_mode import get_local_provider_id
 from workers.recovery.missing_workflows import end_provider_watch, ensure_provider_watch
 
 if TYPE_CHECKING:
@@ -43,7 +42,6 @@ class _Attachment:
     """A peer's provider in use. `task` starts its monitor and its watch, and ends once nothing is left on it."""
 
     provider: "PeerProvider"
-    gateway: Gateway | None
     task: asyncio.Task[None]
     is_forgotten: bool = False
 
@@ -54,57 +52,35 @@ class PeerProviderSupervisor:
     The first `ProviderRegistry.get` of such a provider gives it a client, a gateway, a monitor and a watch. It loses
     them when neither the store nor the peer has anything of this node's on it.
 
-    Attributes:
-        create_gateway: Returns the gateway of a newly attached provider, without I/O.
-        list_adopted_origins: Returns the origins of the applications that this node has adopted. For each of them,
-            every provider is offered once more, including this node's own.
-        describe_node: Returns this node's description; None until the network has started.
+    Every provider, including this node's own, is offered once more for each origin of an adopted application.
     """
 
     def __init__(
-        self,
-        *,
-        node: str,
-        owner: str,
-        local_provider_id: str,
-        store: Store,
-        providers: ProviderRegistry,
-        monitors: ProviderMonitorRegistry,
-        calls: PeerCalls,
-        secrets: SecretReader,
-        clock: Clock,
-        shares_store: bool,
+        self, local: LocalAdapters, client: Client, monitors: ProviderMonitorRegistry, controls: ControlTable
     ) -> None:
-        self.create_gateway: Callable[[PeerProvider], Gateway] | None = None
-        self.list_adopted_origins: Callable[[], set[str]] = set
-        self.describe_node: Callable[[], Awaitable[NodeInfo]] | None = None
-        self._own_id = ""
-        self._node = node
-        self._owner = owner
-        self._local_provider_id = local_provider_id
-        self._store = store
-        self._providers = providers
+        self._node = local.settings.node_name
+        self._shares_store = local.settings.shares_store
+        self._local_provider_id = get_local_provider_id(local.settings)
+        self._owner = local.owner
+        self._store = local.store
+        self._providers = local.providers
+        self._gateways = local.gateways
+        self._mesh = local.mesh
+        self._network = local.network
+        self._secrets = local.secrets
+        self._clock = local.clock
+        self._client = client
         self._monitors = monitors
-        self._calls = calls
-        self._secrets = secrets
-        self._clock = clock
-        self._shares_store = shares_store
-        self._client: Client | None = None
+        self._controls = controls
         self._infos: dict[str, ProviderInfo] = {}
         self._attachments: dict[str, _Attachment] = {}
         self._detaching: dict[str, asyncio.Task[None]] = {}
         self._alive: set[str] = set()
-        self._is_trusted: Callable[[str, str], bool] | None = None
         self._lock = asyncio.Lock()
 
-    def list_gateways(self) -> Mapping[str, Gateway]:
-        """Return the gateways of the attached providers by provider ID."""
-        return {id: each.gateway for id, each in self._attachments.items() if each.gateway}
-
     @asynccontextmanager
-    async def supervise(self, client: Client) -> AsyncIterator[None]:
+    async def supervise(self) -> AsyncIterator[None]:
         """Attach the providers that the previous process used, without waiting for their peers."""
-        self._client = client
         states = [state for state in await self._store.providers.list_states() if self._is_own(state.info)]
         self._infos = {state.info.id: state.info.model_copy(update={"home": self._node}) for state in states}
         self._providers.connect_discovered = self._attach
@@ -121,9 +97,8 @@ class PeerProviderSupervisor:
                 task.cancel()
             await asyncio.gather(*tasks, return_exceptions=True)
 
-    def create_controller(self, is_trusted: Callable[[str, str], bool]) -> Controller:
-        """Return the controller that follows the peer table. See `describe_peer_providers` for `is_trusted`."""
-        self._is_trusted = lambda id, name: id == self._own_id or is_trusted(id, name)
+    def create_controller(self) -> Controller:
+        """Return the controller that follows the peer table."""
 
         async def refresh() -> float:
             await self.refresh()
@@ -137,7 +112,8 @@ class PeerProviderSupervisor:
         """Bring the states and the attached providers up to date with the peer table and the trust list."""
         async with self._lock:
             peers = [peer for peer in await self._store.peers.list_peers(self._node) if peer.verified]
-            if self._is_trusted is None or not (peers or self._infos or self.list_adopted_origins()):
+            service = self._network.service
+            if service is None or not (peers or self._infos or self._list_adopted_origins()):
                 return
             stored = {state.info.id: state for state in await self._store.providers.list_states()}
             registered = [each.id for each in await self._store.providers.list_registrations()]
@@ -150,9 +126,9 @@ class PeerProviderSupervisor:
                 is_trusted=self._is_trusted,
                 now=self._clock(),
             )
-            if self.describe_node and (self.list_adopted_origins() or any(i.adopted_origin_id for i in known)):
-                own = Peer(info=await self.describe_node(), status="alive", last_seen=self._clock())
-                self._own_id, peers = own.info.id, [*peers, own]
+            if self._list_adopted_origins() or any(i.adopted_origin_id for i in known):
+                own = Peer(info=await service.describe_node(), status="alive", last_seen=self._clock())
+                peers = [*peers, own]
                 own_states = describe_peer_providers(
                     [own], (), (), home=self._node, is_trusted=self._is_trusted, now=self._clock()
                 )
@@ -171,6 +147,12 @@ class PeerProviderSupervisor:
             if (info.node_id, info.remote_id) in wanted and id not in self._attachments:
                 self._attach(id)
 
+    def _list_adopted_origins(self) -> set[str]:
+        return {each.claim.origin_id for each in self._controls.list_entries() if each.is_adopted_here}
+
+    def _is_trusted(self, node_id: str, name: str) -> bool:
+        return node_id == self._network.get_node_id() or self._network.is_trusted_with_secrets(node_id, name)
+
     def _describe_adopted(
         self, states: Sequence[ProviderState], peers: Sequence[Peer], known: Sequence[ProviderInfo]
     ) -> list[ProviderState]:
@@ -183,7 +165,7 @@ class PeerProviderSupervisor:
                     )
                 }
             )
-            for origin_id in sorted(self.list_adopted_origins())
+            for origin_id in sorted(self._list_adopted_origins())
             for state, info in ((state, state.info) for state in states if state.info.runs_containers)
         ]
 
@@ -201,7 +183,6 @@ class PeerProviderSupervisor:
     async def _update_attachments(
         self, peers: Sequence[Peer], advertised: Mapping[str, ProviderInfo], lost: Collection[str]
     ) -> None:
-        assert self._is_trusted is not None
         members = {peer.info.id: peer for peer in peers}
         self._alive = {id for id, peer in members.items() if peer.status == "alive"}
         self._infos = {id: each.provider.info for id, each in self._attachments.items()} | dict(advertised)
@@ -216,7 +197,7 @@ class PeerProviderSupervisor:
             provider.info = advertised.get(id, provider.info).model_copy(
                 update=measured | {"trusted_with_secrets": is_trusted}
             )
-            is_yielded = provider.info.adopted_origin_id not in ("", *self.list_adopted_origins())
+            is_yielded = provider.info.adopted_origin_id not in ("", *self._list_adopted_origins())
             attachment.is_forgotten = is_yielded or peer is None or peer.status == "revoked"
             await self._apply_status(provider, peer, is_lost=id in lost)
 
@@ -257,16 +238,15 @@ class PeerProviderSupervisor:
             return
         from iarnet.providers.peer.provider import PeerProvider
 
-        is_alive = info.node_id in self._alive
-        provider = PeerProvider(info, self._calls, owner=self._owner, secrets=self._secrets, is_confirmed=is_alive)
+        is_alive, calls = info.node_id in self._alive, self._network.loopback_calls
+        provider = PeerProvider(info, calls, owner=self._owner, secrets=self._secrets, is_confirmed=is_alive)
         self._providers.add(provider)
-        gateway = self.create_gateway(provider) if self.create_gateway else None
+        self._gateways.add(provider_id, create_peer_gateway(self._store, calls, self._mesh, provider))
         task = asyncio.create_task(self._run_attachment(provider, self._detaching.get(provider_id)))
-        self._attachments[provider_id] = _Attachment(provider, gateway, task)
+        self._attachments[provider_id] = _Attachment(provider, task)
 
     async def _run_attachment(self, provider: "PeerProvider", previous: asyncio.Task[None] | None) -> None:
         id, client = provider.info.id, self._client
-        assert client is not None
         if previous:
             await asyncio.wait([previous])
         await _retry(lambda: ensure_provider_watch(client, provider.info, added=True), id)
@@ -277,6 +257,7 @@ class PeerProviderSupervisor:
             pass
         # From here on, the next use attaches the provider anew.
         self._detaching[id] = self._attachments.pop(id).task
+        self._gateways.remove(id)
         await self._providers.unregister(id)
         try:
             await self._monitors.remove(id)

@@ -1,6 +1,5 @@
-"""Deploy on push in a node: the dispatcher, the poller, and how they start deployments."""
+"""Starts the deployments that pushes cause."""
 
-from collections.abc import Sequence
 from dataclasses import dataclass
 
 from temporalio.client import Client
@@ -9,33 +8,11 @@ from temporalio.exceptions import WorkflowAlreadyStartedError
 from activities.newer_instances import is_newer_than_store
 from activities.open_runs import is_run_open
 from activities.options import SHARED_TASK_QUEUE, WORKFLOW_TASK_TIMEOUT
-from iarnet.apps.push.dispatcher import EventHandler, PushDispatcher
-from iarnet.apps.push.poller import PollHandler, RepositoryPoller
 from iarnet.errors import ChangeInProgress, Conflict
 from iarnet.models.access import ACTOR_MEMO_KEY
 from iarnet.models.workflow_io import ChangeRequest
 from iarnet.providers.base import Providers
-from iarnet.sources.base import SourceStore
-from iarnet.store.base import Clock, Store
-
-
-class NodePushes:
-    """Connects deploy on push to a node's adapters. `handlers` get every event of every webhook."""
-
-    def __init__(
-        self,
-        client: Client,
-        *,
-        store: Store,
-        sources: SourceStore,
-        providers: Providers,
-        clock: Clock,
-        handlers: Sequence[EventHandler] = (),
-        poll_handlers: Sequence[PollHandler] = (),
-    ) -> None:
-        starter = TemporalChangeStarter(client, store, providers)
-        dispatcher = PushDispatcher(store, sources, starter, clock, handlers)
-        self.controllers = (dispatcher.controller, RepositoryPoller(store, sources, clock, poll_handlers).controller)
+from iarnet.store.base import Store
 
 
 @dataclass(frozen=True)

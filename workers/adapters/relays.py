@@ -1,4 +1,4 @@
-"""Wiring of the node's relays. Their modules are slow to import, so they are loaded with the first need."""
+"""The node's relays. Their modules are slow to import, so they are loaded with the first need."""
 
 import asyncio
 import socket
@@ -10,12 +10,12 @@ from iarnet.config.sections import parse_address
 from iarnet.config.settings import Settings
 from iarnet.models.network import Member, Peer
 from iarnet.models.tunnels import TunnelAddress, TunnelGateway
-from iarnet.network.base import PeerCalls, PeerMethods
+from iarnet.network.base import PeerMethods
 from iarnet.runtime.controllers import Controller
+from workers.adapters.network_handle import NetworkHandle
 
 if TYPE_CHECKING:
     from iarnet.traffic.gateway.tunnels.relays import Relays
-    from workers.adapters.network import NetworkService
 
 _METHOD = "gateway.relay"
 _CHECK_INTERVAL_S = 2.0
@@ -27,22 +27,23 @@ _MAX_MEMBERS = 32
 class NodeRelays:
     """Implements `GatewayRelays`, and answers the members that ask for a relay.
 
-    Attributes:
-        network: The node's network, once it has started. Until then, the stored relays stay as they are.
+    Until the network has started, the stored relays stay as they are.
     """
 
-    def __init__(self, settings: Settings, calls: PeerCalls, methods: PeerMethods) -> None:
-        self.network: NetworkService | None = None
+    def __init__(self, settings: Settings, network: NetworkHandle) -> None:
         self._settings = settings
-        self._calls = calls
+        self._network = network
         self._directory = settings.data_dir / "relay"
         self._relays: Relays | None = None
-        if settings.gateway.enabled:
+
+    def register(self, methods: PeerMethods) -> None:
+        """Offer members a relay, unless the gateway is disabled."""
+        if self._settings.gateway.enabled:
             methods.add_call(_METHOD, self._answer, needs_remote_access=False)
 
     async def list_addresses(self, gateway: TunnelGateway) -> list[TunnelAddress]:
         """Return the addresses of the local gateway's relays. Raises `IarnetError`."""
-        if not (self._directory.exists() or (self.network and self.network.membership.credentials)):
+        if not (self._directory.exists() or self._network.get_credentials()):
             return []
         return await (await self._load()).list_addresses(gateway)
 
@@ -91,20 +92,18 @@ class NodeRelays:
         return lambda: Relays(RelayEnvoy(self._directory, key, binary=config.binary, port=config.relay_port), network)
 
     async def _list_members(self) -> dict[str, TunnelAddress]:
-        peers = (
-            [p for p in self.network.list_peers() if p.status == "alive" and p.info.address] if self.network else []
-        )
+        peers = [p for p in self._network.list_peers() if p.status == "alive" and p.info.address]
         peers.sort(key=lambda peer: (not peer.is_connected, peer.rtt_s is None, peer.rtt_s or 0))
         addresses = await asyncio.gather(*map(_resolve, peers[:_MAX_MEMBERS]))
         return {peer.info.id: address for peer, address in zip(peers, addresses, strict=False) if address}
 
     async def _call(self, node_id: str, payload: bytes) -> bytes:
-        return await self._calls.call(node_id, _METHOD, payload, timeout_s=_CALL_TIMEOUT_S)
+        return await self._network.calls.call(node_id, _METHOD, payload, timeout_s=_CALL_TIMEOUT_S)
 
     def _is_excluded(self, node_id: str) -> bool:
-        if self.network is None:
+        if self._network.service is None:
             return False
-        credentials = self.network.membership.credentials
+        credentials = self._network.get_credentials()
         return credentials is None or credentials.is_revoked(node_id)
 
 

@@ -1,4 +1,4 @@
-"""Wiring of an Envoy on a remote engine and its control plane. Imported lazily, like `local_envoy`."""
+"""An Envoy on a remote engine and its control plane. Imported lazily, like `local_envoy`."""
 
 import asyncio
 from contextlib import AsyncExitStack, suppress

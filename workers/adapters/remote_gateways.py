@@ -1,7 +1,7 @@
 """Gateways of clusters, and of the remote Docker engines that support one, started with their first service."""
 
 import asyncio
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Awaitable, Callable
 from contextlib import AbstractAsyncContextManager, AsyncExitStack, suppress
 from dataclasses import dataclass, replace
 from functools import partial
@@ -18,6 +18,7 @@ from iarnet.store.base import Store
 from iarnet.traffic.gateway.base import Gateway
 from iarnet.traffic.gateway.lazy import LazyGateway
 from iarnet.traffic.gateway.mesh import GatewayMesh
+from workers.adapters.gateways import NodeGateways
 
 DEFAULT_GATEWAY_IMAGE = GatewayImage(DEFAULT_BASE_IMAGE)
 """Envoy needs this image's C library, and the socket relay needs its Perl."""
@@ -46,20 +47,21 @@ class RemoteGateways:
     """Manages the gateways of the remote engines and clusters that are attached to this node."""
 
     def __init__(
-        self, settings: Settings, store: Store, secrets: SecretStore, mesh: GatewayMesh | None = None
+        self,
+        settings: Settings,
+        store: Store,
+        secrets: SecretStore,
+        gateways: NodeGateways,
+        mesh: GatewayMesh | None = None,
     ) -> None:
+        self._gateways = gateways
         self._mesh = mesh
         self._settings = settings
         self._store = store
         self._secrets = secrets
         self._remotes: dict[str, _RemoteGateway] = {}
         self._engines: dict[str, DockerProvider] = {}
-        self._clusters: dict[str, tuple[Gateway, AsyncExitStack]] = {}
-
-    def list_gateways(self) -> Mapping[str, Gateway]:
-        """Return the current gateways by provider ID."""
-        clusters = {id: gateway for id, (gateway, _) in self._clusters.items()}
-        return clusters | {id: remote.gateway for id, remote in self._remotes.items()}
+        self._clusters: dict[str, AsyncExitStack] = {}
 
     async def attach(self, provider: Provider, images: ImageSource, timeout_s: float) -> None:
         """Take over a provider's gateway, if it supports one.
@@ -79,6 +81,7 @@ class RemoteGateways:
         lazy = LazyGateway(partial(self._start, stack, id, container, provider.info.host), partial(self._is_used, id))
         preparing = asyncio.create_task(_prepare_image(provider, container, images))
         self._remotes[id] = _RemoteGateway(lazy, stack, container, preparing)
+        self._gateways.add(id, lazy)
         await lazy.start_if_needed()
         await asyncio.wait([preparing], timeout=timeout_s)
 
@@ -90,6 +93,7 @@ class RemoteGateways:
         for app in {service.app for service in await traffic.list_services(provider_id=provider_id)}:
             await traffic.set_services(app, provider_id, ())
         if remote := self._remotes.pop(provider_id, None):
+            self._gateways.remove(provider_id)
             await _close(remote)
             with suppress(IarnetError, TimeoutError):
                 async with asyncio.timeout(_REMOVE_TIMEOUT_S):
@@ -100,6 +104,7 @@ class RemoteGateways:
         self._engines.pop(provider_id, None)
         await self._detach_cluster(provider_id)
         if remote := self._remotes.pop(provider_id, None):
+            self._gateways.remove(provider_id)
             await _close(remote)
 
     async def aclose(self) -> None:
@@ -114,11 +119,13 @@ class RemoteGateways:
                 provider, self._settings, self._store, self._secrets, self._mesh, images, self._engines.values()
             )
         )
-        self._clusters[provider.info.id] = (gateway, stack)
+        self._clusters[provider.info.id] = stack
+        self._gateways.add(provider.info.id, gateway)
 
     async def _detach_cluster(self, provider_id: str) -> None:
-        if attached := self._clusters.pop(provider_id, None):
-            await attached[1].aclose()
+        if stack := self._clusters.pop(provider_id, None):
+            self._gateways.remove(provider_id)
+            await stack.aclose()
 
     async def _is_used(self, provider_id: str) -> bool:
         return await self._store.traffic.is_gateway_used(provider_id)

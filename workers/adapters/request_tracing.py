@@ -1,4 +1,4 @@
-"""Wiring of request tracing. Imported lazily, like the gateways that use it."""
+"""Request tracing. Imported lazily, like the gateways that use it."""
 
 from iarnet.config.telemetry import TelemetrySettings
 from iarnet.traffic.gateway.envoy.config.request_tracing import RequestTracing

@@ -1,4 +1,4 @@
-"""Wiring of the service registry. Every process that serves the API has its own service gateway."""
+"""The service registry. Every process that serves the API has its own service gateway."""
 
 import asyncio
 import json

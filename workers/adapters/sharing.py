@@ -1,46 +1,49 @@
 """Connects the parts that run other members' applications on this node's providers."""
 
-from temporalio.client import Client
+from collections.abc import Callable
 
-from activities.leases import notify_lease_workflow
 from iarnet.config.settings import Settings
 from iarnet.federation.sharing.controllers import ControlTable
-from iarnet.federation.sharing.leases import LeaseService
+from iarnet.federation.sharing.leases import LeaseHook, LeaseService
 from iarnet.federation.sharing.partitions import Partitions
 from iarnet.federation.sharing.scoped_provider import MemberScopes
-from iarnet.models.sharing import ImagePolicy, PeerLease, SharingPolicy
+from iarnet.models.sharing import ImagePolicy, SharingPolicy
 from iarnet.providers.base import Providers
 from iarnet.secrets.base import SecretStore
 from iarnet.store.base import Clock, Store
 
 
 class NodeSharing:
-    """The owner's side of running on a peer.
+    """The owner's side of running on a peer. See `LeaseService` and `MemberScopes` for the callbacks.
 
     Attributes:
         scopes: What the handlers of members' calls use.
         controllers: It must be loaded before members can call.
-        client: The connection to Temporal. It must be set before members can call.
     """
 
     def __init__(
-        self, settings: Settings, store: Store, secrets: SecretStore, providers: Providers, owner: str, clock: Clock
+        self,
+        settings: Settings,
+        store: Store,
+        secrets: SecretStore,
+        providers: Providers,
+        owner: str,
+        clock: Clock,
+        *,
+        notify: LeaseHook,
+        on_release: Callable[[], None] = lambda: None,
+        get_node_id: Callable[[], str] = str,
     ) -> None:
         policy = create_sharing_policy(settings)
-        self.client: Client | None = None
         partitions = Partitions(providers, secrets, owner, policy)
-        self.leases = LeaseService(store, secrets, partitions, policy, clock, self._notify)
+        self.leases = LeaseService(store, secrets, partitions, policy, clock, notify, on_release)
         self.controllers = ControlTable(store.controls, settings.node_name)
-        self.scopes = MemberScopes(self.leases, self.controllers)
+        self.scopes = MemberScopes(self.leases, self.controllers, get_node_id)
 
     async def aclose(self) -> None:
         """Close the connections. Borrowed instances keep running."""
         await self.leases.preemption.aclose()
         await self.leases.partitions.aclose()
-
-    async def _notify(self, lease: PeerLease) -> None:
-        assert self.client
-        await notify_lease_workflow(self.client, self.leases.policy.node, lease)
 
 
 def create_sharing_policy(settings: Settings) -> SharingPolicy:

@@ -1,4 +1,4 @@
-"""Wiring of the gateways' tunnel listeners: where they listen, and the addresses that lead to them."""
+"""The gateways' tunnel listeners: where they listen, and the addresses that lead to them."""
 
 from collections.abc import Awaitable, Callable
 from functools import partial

@@ -141,25 +141,6 @@ class GrpcServers:
 
 
 @asynccontextmanager
-async def run_grpc_server(
-    settings: Settings,
-    projects: ProjectPathResolver,
-    authenticate: Authenticator,
-    guards: RequestGuards | None = None,
-    api: LateApiContext | None = None,
-) -> AsyncIterator[None]:
-    """Serve only the API's services, in the background, for the duration of the block.
-
-    Raises:
-        InvalidConfig: The TLS files cannot be read.
-    """
-    async with run_in_background(
-        GrpcServers(settings, projects, authenticate, guards, api).serve_analysis(), "gRPC server"
-    ):
-        yield
-
-
-@asynccontextmanager
 async def run_in_background(work: Coroutine[None, None, None], name: str) -> AsyncIterator[asyncio.Task[None]]:
     """Run `work` as a task, log its failure, and cancel and await it at the end of the block."""
     task = asyncio.create_task(work, name=name)

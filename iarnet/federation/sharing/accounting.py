@@ -38,13 +38,12 @@ class PeerAccounting:
     """Reserves resources for borrowers, within the limit per peer and the provider's free capacity.
 
     Attributes:
-        on_release: Called when a borrower has freed resources.
         changed: Set, and then replaced, when there may be more capacity for borrowers' tasks.
         nominations: The tasks for which others are being preempted.
     """
 
-    def __init__(self, store: Store, policy: SharingPolicy, clock: Clock) -> None:
-        self.on_release: Callable[[], None] = lambda: None
+    def __init__(self, store: Store, policy: SharingPolicy, clock: Clock, on_release: Callable[[], None]) -> None:
+        self._on_release = on_release
         self.changed = asyncio.Event()
         self.nominations = Nominations(store, policy, clock)
         self._awaited_providers: Collection[str] = ()
@@ -332,7 +331,7 @@ class PeerAccounting:
             raise InsufficientCapacity(message, where=provider_id, hint=hint)
 
     def _announce_release(self) -> None:
-        self.on_release()
+        self._on_release()
         self._announce_change()
 
     def _announce_change(self) -> None:

@@ -53,6 +53,7 @@ class LeaseService:
 
     Args:
         notify: Makes a lease's workflow call `check` soon, and starts the workflow if necessary.
+        on_release: Called when a borrower has freed resources.
 
     Attributes:
         cleanup_hooks: Idempotent functions that remove what else was created for a lease, such as listeners. They run
@@ -67,10 +68,11 @@ class LeaseService:
         policy: SharingPolicy,
         clock: Clock,
         notify: LeaseHook,
+        on_release: Callable[[], None] = lambda: None,
     ) -> None:
         self.policy = policy
         self.partitions = partitions
-        self.accounting = PeerAccounting(store, policy, clock)
+        self.accounting = PeerAccounting(store, policy, clock, on_release)
         self.preemption = PeerPreemption(store, self.accounting, partitions, policy, clock)
         self.cleanup_hooks: list[LeaseHook] = []
         self._store = store

@@ -2,7 +2,7 @@
 
 import asyncio
 import re
-from collections.abc import AsyncGenerator, AsyncIterator, Collection, Coroutine, Mapping, Sequence
+from collections.abc import AsyncGenerator, AsyncIterator, Callable, Collection, Coroutine, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager
 from typing import IO, Any, TypeVar
 
@@ -61,13 +61,12 @@ _INSTANCE_NAME = re.compile(r"[a-z0-9][a-z0-9-]{0,120}")
 class MemberScopes:
     """Implements `ProviderScopes`. The transport has applied the access lists and the remote-access switch.
 
-    Attributes:
-        node_id: This node's ID; empty until the network has started.
+    `get_node_id` returns this node's ID, which is empty until the network has started.
     """
 
-    def __init__(self, leases: LeaseService, controllers: ControlTable) -> None:
+    def __init__(self, leases: LeaseService, controllers: ControlTable, get_node_id: Callable[[], str] = str) -> None:
         self.leases = leases
-        self.node_id = ""
+        self._get_node_id = get_node_id
         self._controllers = controllers
 
     async def get_scope(self, member: Member, provider_id: str) -> "MemberScope":
@@ -80,7 +79,7 @@ class MemberScopes:
         provider_id, origin_id = split_remote_id(provider_id)
         if origin_id:
             self._controllers.require_adopter_of_any(member.id, origin_id)
-        is_local = bool(origin_id) and origin_id == self.node_id
+        is_local = bool(origin_id) and origin_id == self._get_node_id()
         scope = Scope(origin_id=origin_id or member.id, provider_id=provider_id, is_local=is_local)
         found = MemberScope(member, scope, self.leases, self._controllers, as_adopter=bool(origin_id))
         await self.leases.renew(scope, member.id)

@@ -1,7 +1,7 @@
 """Serves this node's usage records to its borrowers, and copies those that owners keep of it (decision 0176)."""
 
 import asyncio
-from functools import partial
+from collections.abc import Callable
 
 import structlog
 from pydantic import ValidationError
@@ -43,10 +43,10 @@ class RecordExchange:
         """Offer members their records, also after this node has stopped lending."""
         methods.add_call(METHOD, self._serve, needs_remote_access=False)
 
-    def create_controller(self, node_id: str) -> Controller:
-        """Return the controller that fetches the records of the node with this ID."""
+    def create_controller(self, get_node_id: Callable[[], str]) -> Controller:
+        """Return the controller that fetches this node's records."""
         return Controller(
-            "usage-records", partial(self.fetch_pending, node_id), scope="process", interval_s=_INTERVAL_S
+            "usage-records", lambda: self.fetch_pending(get_node_id()), scope="process", interval_s=_INTERVAL_S
         )
 
     async def fetch_pending(self, node_id: str) -> None:

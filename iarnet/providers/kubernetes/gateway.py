@@ -58,7 +58,7 @@ class KubernetesGateway:
 
     Kubernetes adds an admitted pod to its Services while it is ready and not terminating.
 
-    Attributes:
+    Args:
         select_backends: If set, it is asked whenever an application is applied.
     """
 
@@ -69,8 +69,9 @@ class KubernetesGateway:
         secrets: SecretReader,
         *,
         load_balancer_timeout_s: float = LOAD_BALANCER_TIMEOUT_S,
+        select_backends: SelectBackends | None = None,
     ) -> None:
-        self.select_backends: SelectBackends | None = None
+        self.select_backends = select_backends
         self._cluster = cluster
         self._store = store
         self._secrets = secrets

@@ -91,11 +91,16 @@ class FirewallController:
     """Applies firewall rules (decision 0169). `local_id` is the provider ID of this node's own gateway.
 
     Gateways derive source restrictions from the store by themselves, so those hold even before the controller has
-    confirmed them.
+    confirmed them. `start_change` starts the changes that serve an application on the providers of its sources.
     """
 
     def __init__(
-        self, store: Store, providers: Providers, gateways: Gateways, local_id: str = LOCAL_PROVIDER_ID
+        self,
+        store: Store,
+        providers: Providers,
+        gateways: Gateways,
+        local_id: str = LOCAL_PROVIDER_ID,
+        start_change: StartChange | None = None,
     ) -> None:
         self._store = store
         self._providers = providers
@@ -104,12 +109,8 @@ class FirewallController:
         self._locks: dict[str, asyncio.Lock] = defaultdict(asyncio.Lock)
         self._filters: dict[str, dict[str, object]] = defaultdict(dict)
         self._observed: dict[str, tuple[int, float]] = {}
-        self._clients: ClientProviders | None = None
+        self._clients = ClientProviders(store, start_change) if start_change else None
         self._targets: dict[str, set[str]] = defaultdict(set)
-
-    def enable_tunnels(self, start_change: StartChange) -> None:
-        """Start changes that serve an application on the providers of its sources. This needs a Temporal client."""
-        self._clients = ClientProviders(self._store, start_change)
 
     async def prepare_start(self, provider: Provider, spec: InstanceSpec) -> None:
         """Put an application's rules in place before one of its recorded instances starts.

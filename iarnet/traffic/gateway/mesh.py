@@ -39,18 +39,28 @@ class GatewayMesh:
 
     A gateway's configuration is derived from the store alone, so a gateway catches up by refreshing.
 
-    Attributes:
+    Args:
         list_gateways: Returns the gateways that this node controls, by provider ID.
-        node_id: This node's ID; empty until the network has started.
+        get_node_id: Returns this node's ID; empty until the network has started.
         is_revoked: Returns whether a node's membership was revoked.
         relays: The local gateway's relays.
     """
 
-    def __init__(self, store: Store, local_id: str, *, serves_domains: bool = True) -> None:
-        self.list_gateways: Callable[[], Mapping[str, Gateway]] = dict
-        self.node_id = ""
-        self.is_revoked: Callable[[str], bool] = lambda _: False
-        self.relays: GatewayRelays | None = None
+    def __init__(
+        self,
+        store: Store,
+        local_id: str,
+        list_gateways: Callable[[], Mapping[str, Gateway]],
+        *,
+        get_node_id: Callable[[], str] = str,
+        is_revoked: Callable[[str], bool] = lambda _: False,
+        relays: GatewayRelays | None = None,
+        serves_domains: bool = True,
+    ) -> None:
+        self.is_revoked = is_revoked
+        self.relays = relays
+        self._list_gateways = list_gateways
+        self._get_node_id = get_node_id
         self._store = store
         self._local_id = local_id
         self._serves_domains = serves_domains
@@ -70,7 +80,7 @@ class GatewayMesh:
         if after is None and before is None:
             return
         await self._refresh(app, (_list_reachable(before) | _list_reachable(after)) - {provider_id}, strict=strict)
-        if gateway := self.list_gateways().get(provider_id):
+        if gateway := self._list_gateways().get(provider_id):
             has_pod = _has_gateway_pods((await self._list_states()).get(provider_id))
             await (gateway.refresh(app, _POD_REFRESH_TIMEOUT_S) if has_pod else gateway.refresh(app))
 
@@ -123,7 +133,7 @@ class GatewayMesh:
         )
 
     async def _list_passes(self) -> dict[str, KeyedPass]:
-        gateways = self.list_gateways()
+        gateways = self._list_gateways()
         if gateways.keys() <= {self._local_id} and self._affected == set() and not self._outdated:
             return {}
         await self._observe(gateways.keys())
@@ -144,7 +154,7 @@ class GatewayMesh:
         """Update the participants and mark their gateways as outdated, if anything they depend on has changed."""
         traffic, states = self._store.traffic, await self._list_states()
         statuses = {id: (state.status, state.info.capabilities.tunnels) for id, state in states.items()}
-        observed = (await traffic.get_version(), statuses, set(gateway_ids), self.node_id)
+        observed = (await traffic.get_version(), statuses, set(gateway_ids), self._get_node_id())
         if observed == self._observed:
             return
         services, affected = await traffic.list_services(), set()
@@ -204,7 +214,7 @@ class GatewayMesh:
         async with self._lock(app):
             before, states = await self._get_mesh(app), await self._list_states()
             wanted = await self._select_providers(app, states)
-            if wanted and wanted.isdisjoint(self.list_gateways()):
+            if wanted and wanted.isdisjoint(self._list_gateways()):
                 return None, None  # another node that shares the store controls these gateways
             known = {each.provider_id: each.gateway for each in before.tunnels.participants} if before else {}
             gateways = {id: gateway for id, gateway in (known | found).items() if id in wanted}
@@ -215,7 +225,7 @@ class GatewayMesh:
             return before, after
 
     async def _describe_new(self, app: str, known: Collection[str], *, require_all: bool) -> dict[str, TunnelGateway]:
-        states, gateways = await self._list_states(), self.list_gateways()
+        states, gateways = await self._list_states(), self._list_gateways()
         if not (wanted := await self._select_providers(app, states)):
             return {}
         mesh = await self._get_mesh(app)
@@ -241,7 +251,7 @@ class GatewayMesh:
         states: Mapping[str, ProviderState],
         before: AppMesh | None,
     ) -> AppMesh:
-        origin = self.node_id or (before.tunnels.id.rpartition("/")[0] if before else "")
+        origin = self._get_node_id() or (before.tunnels.id.rpartition("/")[0] if before else "")
         participants = tuple(
             Participant(provider_id=id, gateway=gateway, node_id=(id in states and states[id].info.node_id) or origin)
             for id, gateway in sorted(gateways.items())
@@ -268,7 +278,7 @@ class GatewayMesh:
                 return False
             return True
 
-        gateways = {id: gateway for id, gateway in self.list_gateways().items() if id in provider_ids}
+        gateways = {id: gateway for id, gateway in self._list_gateways().items() if id in provider_ids}
         states = await self._list_states() if gateways else {}
         confirmed = await asyncio.gather(*(refresh(id, gateway) for id, gateway in gateways.items()))
         return {id: gateway for (id, gateway), ok in zip(gateways.items(), confirmed, strict=True) if ok}

@@ -4,7 +4,7 @@ import asyncio
 import shutil
 import socket
 from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
+from contextlib import AbstractAsyncContextManager, asynccontextmanager
 from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
@@ -21,7 +21,7 @@ from grpc_health.v1.health_pb2_grpc import HealthStub
 from grpc_reflection.v1alpha.proto_reflection_descriptor_database import ProtoReflectionDescriptorDatabase
 from structlog.testing import capture_logs
 
-from api.access import create_authenticator
+from api.access import Authenticator, create_authenticator
 from iarnet.analysis.engine import analyze
 from iarnet.analysis.json_output import analysis_to_json
 from iarnet.analysis.service import proto_mapping, response_parser
@@ -41,10 +41,16 @@ from tests.support.node.harness import until
 from tests.support.node.repository import EXAMPLES, example
 from tests.support.stores import new_store
 from tests.support.traffic.certificate_signer import Signer
-from workers.process.grpc_server import run_grpc_server
+from workers.process.grpc_server import GrpcServers, run_in_background
 
 TOKEN = "correct-horse"
 PROJECT = "go-hello"
+
+
+def run_grpc_server(
+    settings: Settings, projects: ProjectPathResolver, authenticate: Authenticator
+) -> AbstractAsyncContextManager[object]:
+    return run_in_background(GrpcServers(settings, projects, authenticate).serve_analysis(), "gRPC server")
 
 
 @pytest.fixture

@@ -79,9 +79,12 @@ class Node:
         self.member, self.store, name = member, store, member.name
         self.secrets = EncryptedSecretStore(store.secrets, token_bytes(32))
         providers = ProviderRegistry(node=name, owner=name, secrets=self.secrets)
-        sharing = NodeSharing(Settings(data_dir=directory, node_name=name), store, self.secrets, providers, name, now)
-        self.table, calls = sharing.controllers, LoopbackCalls(member.calls, member.methods)
-        calls.get_member = lambda: member.credentials.member
+        settings = Settings(data_dir=directory, node_name=name)
+        sharing = NodeSharing(
+            settings, store, self.secrets, providers, name, now, notify=lambda _: pytest.fail("no lease is granted")
+        )
+        self.table = sharing.controllers
+        calls = LoopbackCalls(member.calls, member.methods, lambda: member.credentials.member)
         shared = (store, self.secrets, self.table, sharing.leases)
         context = ControlContext(*shared, calls, self, now)
         self.exchange = RecordExchange(context, publishes=True)

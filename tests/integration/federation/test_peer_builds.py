@@ -79,7 +79,9 @@ class Network:
         )
         self.stack.push_async_callback(providers.aclose)
         assert await providers.discover_local_docker([HOST])
-        node = NodeSharing(settings, store, secret_store, providers, name, clock)
+        node = NodeSharing(
+            settings, store, secret_store, providers, name, clock, notify=lambda _: pytest.fail("no lease is granted")
+        )
         self.stack.push_async_callback(node.aclose)
         owner, sources = await self.members.add("owner"), self.shop.sources
         pool = BuilderPool(lambda _: pytest.fail("only borrowers build"), lambda: pytest.fail("only borrowers build"))

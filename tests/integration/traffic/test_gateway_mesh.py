@@ -47,9 +47,8 @@ class Providers:
         self.store = store
         self.port = find_free_port()
         self.ingress = IngressConfig("127.0.0.1", find_free_port(), find_free_port())
-        self.mesh = GatewayMesh(store, "near")
         self.gateways: dict[str, EnvoyGateway] = {}
-        self.mesh.list_gateways = lambda: self.gateways
+        self.mesh = GatewayMesh(store, "near", lambda: self.gateways)
         self.all = CompositeGateway(lambda: self.gateways, store.traffic, "near", self.mesh)
         self.ads = {id: AdsServer() for id in ADDRESSES}
         self.paths = {id: prepare_envoy_paths(directory / id) for id in ADDRESSES}

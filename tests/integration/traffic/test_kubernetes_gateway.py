@@ -333,7 +333,7 @@ async def test_a_broken_gateway_pod_is_reported_with_the_reason(rig: Rig) -> Non
     async def load_tunnels() -> NoReturn:
         raise AssertionError("a status query must not load the tunnels")
 
-    pods, mesh = ClusterGatewayPods(rig.harness.cluster, ensure_image), GatewayMesh(rig.store, "local")
+    pods, mesh = ClusterGatewayPods(rig.harness.cluster, ensure_image), GatewayMesh(rig.store, "local", dict)
     gateway = ClusterGateway(
         rig.gateway,
         rig.store.traffic,

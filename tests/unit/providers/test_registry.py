@@ -33,7 +33,7 @@ async def test_registers_a_type_once_it_has_a_factory_and_deletes_its_credential
     with pytest.raises(InvalidInput, match="type memory is not supported") as refused:
         await registry.register(registration)
     assert refused.value.hint == "Supported types: docker, vm."
-    registry.add_factory("memory", factory)
+    registry = ProviderRegistry(node="here", owner="here", secrets=PlainSecrets(), factories={"memory": factory})
     with pytest.raises(InvalidInput, match="no URL"):
         await registry.register(registration.model_copy(update={"url": "tcp://lab"}))
     assert not factory.directory.exists()

@@ -14,7 +14,7 @@ from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertex
 from iarnet.traffic.gateway.base import Gateway
 from iarnet.traffic.gateway.lazy import LazyGateway
 from tests.support.stores import new_store
-from workers.adapters.gateways import open_node_gateways
+from workers.adapters.gateways import NodeGateways, open_local_gateway
 
 
 async def is_needed() -> bool:
@@ -78,8 +78,8 @@ async def test_disabled_gateway_deletes_stored_services(tmp_path: Path) -> None:
     for provider_id in ("local-docker", "far"):
         left = Service(app="shop", component="web", port=8080, provider_id=provider_id, **location)
         await store.traffic.set_services("shop", provider_id, [left])
-    async with open_node_gateways(settings, store, EncryptedSecretStore(MemoryCiphertextStore(), b"k" * 32)) as found:
-        for provider_id in ("local-docker", "far"):
-            await found.get(provider_id).serve("shop", provider_id, ())
+    async with open_local_gateway(settings, store, EncryptedSecretStore(MemoryCiphertextStore(), b"k" * 32)) as local:
+        await local.serve("shop", "local-docker", ())
+    await NodeGateways(store.traffic).get("far").serve("shop", "far", ())
     assert await store.traffic.list_services("shop") == []
     await store.aclose()

@@ -26,6 +26,7 @@ from iarnet.store.sql import SqlStore
 from iarnet.traffic.gateway.noop import NoopGateway
 from tests.support.stores import new_store
 from tests.unit.monitoring.conftest import clock
+from workers.adapters.gateways import NodeGateways
 from workers.adapters.kubernetes import NodeClusters
 from workers.adapters.local_cluster import ApiProviders, LocalCluster
 from workers.adapters.providers import ProviderSupervisor
@@ -69,7 +70,8 @@ class SupervisorHarness:
         self.temporal = FakeTemporalClient()
         self.watched: list[str] = []
         self.monitors = ProviderMonitorRegistry(self._monitor)
-        self.remotes = RemoteGateways(Settings(data_dir=directory), store, secrets)
+        self.gateways = NodeGateways(store.traffic)
+        self.remotes = RemoteGateways(Settings(data_dir=directory), store, secrets, self.gateways)
         self.providers = ProviderRegistry(
             node="here", owner="here", secrets=secrets, docker=DockerOptions(gateway_image=DEFAULT_GATEWAY_IMAGE)
         )
@@ -124,10 +126,10 @@ async def test_retries_remote_provider_with_its_gateway(node: SupervisorHarness)
     with pytest.raises(RPCError):
         async with node.supervisor.supervise(ControllerRunner()):
             pass
-    assert (node.ids(), dict(node.remotes.list_gateways())) == ([], {})
+    assert (node.ids(), dict(node.gateways.all())) == ([], {})
     node.temporal.unavailable = False
     async with node.supervisor.supervise(ControllerRunner()):
-        assert (node.ids(), list(node.remotes.list_gateways())) == (["far"], ["far"])
+        assert (node.ids(), list(node.gateways.all())) == (["far"], ["far"])
     assert node.temporal.started == ["provider.far"]
 
 

@@ -1,0 +1,165 @@
+"""The adapters that a node opens before it connects to Temporal, so that its gateway does not wait for that."""
+
+from contextlib import AsyncExitStack
+from dataclasses import dataclass, field
+from secrets import token_hex
+
+from api.rate_limits import RateLimiter
+from iarnet.access.audit.log import AuditLog
+from iarnet.config.settings import Settings
+from iarnet.data.resources.catalog import ResourceCatalog, load_catalog
+from iarnet.monitoring.host_monitor import HostMonitor
+from iarnet.monitoring.node_log import logging
+from iarnet.monitoring.node_log.log_buffer import LogBuffer
+from iarnet.providers.builds.pool import BuilderPool
+from iarnet.providers.docker.factory import DockerOptions
+from iarnet.providers.registries.credentials import RegistryCredentials
+from iarnet.providers.registry import ProviderRegistry
+from iarnet.runtime.controllers import ControllerRunner
+from iarnet.runtime.ssrf_guard import HostAllowlist
+from iarnet.secrets.base import SecretStore
+from iarnet.secrets.encrypted_store import EncryptedSecretStore, load_or_create_encryption_key
+from iarnet.sources.git import GitSourceStore
+from iarnet.store.base import Clock
+from iarnet.store.factory import open_store
+from iarnet.store.sql import SqlStore
+from iarnet.traffic.gateway.composite import CompositeGateway
+from iarnet.traffic.gateway.mesh import GatewayMesh
+from workers.adapters.analysis import create_source_store
+from workers.adapters.builds import create_builder_pool
+from workers.adapters.certificate_issuers import CertificateIssuers
+from workers.adapters.gateways import NodeGateways, open_local_gateway
+from workers.adapters.kubernetes import NodeClusters
+from workers.adapters.network_handle import NetworkHandle
+from workers.adapters.relays import NodeRelays
+from workers.adapters.remote_gateways import RemoteGateways, get_gateway_image
+from workers.process import data_directory, node_mode
+from workers.process.node_mode import NodeEnvironment
+from workers.process.roles import ProcessRole
+
+
+@dataclass(frozen=True, kw_only=True)
+class LocalAdapters:
+    """The adapters that need no Temporal client.
+
+    Attributes:
+        owner: Labels the resources that the node creates.
+        token: The API token.
+        gateway: All of `gateways` as one.
+    """
+
+    settings: Settings
+    role: ProcessRole
+    environment: NodeEnvironment
+    clock: Clock
+    owner: str
+    token: str = field(repr=False)
+    store: SqlStore
+    secrets: EncryptedSecretStore
+    audit: AuditLog
+    rate_limiter: RateLimiter
+    log: LogBuffer
+    runner: ControllerRunner
+    network: NetworkHandle
+    sources: GitSourceStore
+    clusters: NodeClusters
+    providers: ProviderRegistry
+    builder: BuilderPool
+    gateways: NodeGateways
+    gateway: CompositeGateway
+    remote_gateways: RemoteGateways
+    mesh: GatewayMesh
+    relays: NodeRelays
+    issuers: CertificateIssuers
+    resource_catalog: ResourceCatalog
+    host: HostMonitor
+
+
+async def open_local_adapters(
+    stack: AsyncExitStack, settings: Settings, role: ProcessRole, environment: NodeEnvironment, clock: Clock
+) -> LocalAdapters:
+    """Open the store, the registry of providers and the gateways until `stack` closes."""
+    store = await open_store(settings.database_url, clock)
+    stack.push_async_callback(store.aclose)
+    owner = await store.installation.get_or_create_owner(f"{settings.node_name}-{token_hex(3)}")
+    secrets = EncryptedSecretStore.open(store.secrets, settings.secrets.key_file)
+    await secrets.check()
+    token = data_directory.read_or_create_token(settings.token_file)
+    log_buffer = LogBuffer()
+    logging.configure_logging(settings.logging, secrets.redact, token, log_buffer)
+    secrets_key = load_or_create_encryption_key(settings.secrets.key_file)
+    audit = AuditLog(store.audit, clock, secrets_key=secrets_key, token=token)
+    stack.push_async_callback(audit.aclose)
+
+    network = NetworkHandle(will_start=role == "node")
+    sources = create_source_store(settings, secrets, settings.workspace_dir, store.revisions.find_source_by_tree)
+    clusters = NodeClusters(settings, owner, secrets, environment.service_account)
+    docker = _build_docker_options(settings, secrets)
+    providers = ProviderRegistry(
+        node=settings.node_name, owner=owner, secrets=secrets, docker=docker, factories={"kubernetes": clusters}
+    )
+    stack.push_async_callback(providers.aclose)
+    builder = create_builder_pool(
+        settings, store, sources, secrets, providers=providers, calls=network.calls, clock=clock, owner=owner
+    )
+
+    gateways, relays = NodeGateways(store.traffic), NodeRelays(settings, network)
+    mesh = GatewayMesh(
+        store,
+        docker.local_id,
+        gateways.all,
+        get_node_id=network.get_node_id,
+        is_revoked=network.is_revoked,
+        relays=relays,
+        serves_domains=settings.gateway.enabled,
+    )
+    remote_gateways = RemoteGateways(settings, store, secrets, gateways, mesh)
+    stack.push_async_callback(remote_gateways.aclose)
+    gateways.add(docker.local_id, await stack.enter_async_context(open_local_gateway(settings, store, secrets, mesh)))
+    return LocalAdapters(
+        settings=settings,
+        role=role,
+        environment=environment,
+        clock=clock,
+        owner=owner,
+        token=token,
+        store=store,
+        secrets=secrets,
+        audit=audit,
+        rate_limiter=RateLimiter.from_settings(settings.rate_limits, clock),
+        log=log_buffer,
+        runner=ControllerRunner(store),
+        network=network,
+        sources=sources,
+        clusters=clusters,
+        providers=providers,
+        builder=builder,
+        gateways=gateways,
+        gateway=CompositeGateway(gateways.all, store.traffic, docker.local_id, mesh),
+        remote_gateways=remote_gateways,
+        mesh=mesh,
+        relays=relays,
+        issuers=CertificateIssuers(settings, secrets, clock),
+        resource_catalog=load_catalog(settings.resources.type_dir, settings.resources.plugins),
+        host=HostMonitor(settings.resources, settings.data_dir),
+    )
+
+
+def _build_docker_options(settings: Settings, secrets: SecretStore) -> DockerOptions:
+    return DockerOptions(
+        network_pool=settings.docker.network_pool,
+        publish_address=settings.docker.publish_address,
+        local_id=node_mode.get_local_provider_id(settings),
+        gateway=settings.gateway.enabled,
+        host_network=settings.docker.host_network,
+        gateway_image=get_gateway_image(settings),
+        allowlist=HostAllowlist(settings.builds.allowed_hosts),
+        credentials=RegistryCredentials(secrets).find,
+        region=settings.agent.region,
+        supported_models=settings.agent.supported_models,
+        datacenter=settings.agent.datacenter,
+        devices=settings.devices,
+        local_labels=settings.docker.labels,
+        local_attributes=settings.provider_attributes,
+        machine=node_mode.get_machine_id(settings),
+    )

@@ -1,0 +1,173 @@
+"""The objects that several domains or the API use. What only one domain uses is created by its wiring function."""
+
+import asyncio
+import os
+from contextlib import AsyncExitStack
+from dataclasses import dataclass
+from functools import partial
+from pathlib import Path
+
+import structlog
+from temporalio.client import Client
+
+from activities.groups import notify_group_workflow
+from activities.leases import notify_lease_workflow
+from activities.node_selection import NodeSelector, multi_node_selector, standalone_node_selector
+from activities.watches import WatchActivities
+from iarnet.apps.retention.pruner import Pruner
+from iarnet.config.settings import Settings
+from iarnet.federation.groups.service import GroupService
+from iarnet.models.provider import LOCAL_CLUSTER_ID
+from iarnet.models.resources import ProviderLimits, Resources
+from iarnet.monitoring.provider_monitor import ProviderMonitor
+from iarnet.monitoring.registry import ProviderMonitorRegistry
+from iarnet.providers.base import Provider
+from iarnet.providers.docker.factory import default_docker_sockets
+from iarnet.tasks.service import TaskService
+from iarnet.traffic.firewall.controller import FirewallController
+from workers.adapters.control import NodeControl
+from workers.adapters.host_providers import list_host_candidates
+from workers.adapters.local import LocalAdapters
+from workers.adapters.local_cluster import LocalCluster
+from workers.adapters.peer_providers import PeerProviderSupervisor
+from workers.adapters.providers import ProviderSupervisor
+from workers.adapters.sharing import NodeSharing
+from workers.adapters.tasks import create_task_service
+from workers.process import node_mode
+from workers.temporal.client import TemporalConnection
+
+log = structlog.get_logger()
+
+
+@dataclass(frozen=True, kw_only=True)
+class NodeAdapters(LocalAdapters):
+    """All adapters of a node, including those that need Temporal."""
+
+    client: Client
+    temporal_ui_socket: Path | None
+    monitors: ProviderMonitorRegistry
+    supervisor: ProviderSupervisor
+    peer_providers: PeerProviderSupervisor
+    sharing: NodeSharing
+    control: NodeControl
+    tasks: TaskService
+    groups: GroupService
+    watches: WatchActivities
+    firewall: FirewallController
+    select_node: NodeSelector
+    pruner: Pruner
+
+
+async def open_node_adapters(
+    stack: AsyncExitStack, local: LocalAdapters, temporal: TemporalConnection
+) -> NodeAdapters:
+    """Create the remaining adapters, and close them with `stack`. No provider is attached yet."""
+    settings, store, secrets, providers = local.settings, local.store, local.secrets, local.providers
+    network, owner, clock, client = local.network, local.owner, local.clock, temporal.client
+    node, local_id = settings.node_name, node_mode.get_local_provider_id(settings)
+
+    dispatch_due = asyncio.Event()
+    sharing = NodeSharing(
+        settings,
+        store,
+        secrets,
+        providers,
+        owner,
+        clock,
+        notify=partial(notify_lease_workflow, client, node),
+        on_release=dispatch_due.set,
+        get_node_id=network.get_node_id,
+    )
+    stack.push_async_callback(sharing.aclose)
+    await sharing.controllers.load()
+    monitors = ProviderMonitorRegistry(partial(_create_monitor, local, sharing))
+    stack.push_async_callback(monitors.aclose)
+    peer_providers = PeerProviderSupervisor(local, client, monitors, sharing.controllers)
+
+    tasks = create_task_service(
+        settings,
+        client,
+        store=store,
+        providers=providers,
+        secrets=secrets,
+        calls=network.calls,
+        owner=owner,
+        clock=clock,
+        leases=sharing.leases,
+        wakeup=dispatch_due,
+    )
+    stack.push_async_callback(tasks.janitor.aclose)
+    notify_group = partial(notify_group_workflow, client, node)
+    groups = GroupService(
+        store, tasks.dispatcher, network.calls, network, notify_group, clock=clock, shares_store=settings.shares_store
+    )
+    await groups.table.load()
+
+    watches = WatchActivities(store, providers, monitors, client, clock)
+    select_node = multi_node_selector(node, store, clock) if settings.shares_store else standalone_node_selector(node)
+    retention = settings.retention.to_policy()
+    return NodeAdapters(
+        **vars(local),
+        client=client,
+        temporal_ui_socket=temporal.ui_socket,
+        monitors=monitors,
+        supervisor=_create_provider_supervisor(local, client, monitors),
+        peer_providers=peer_providers,
+        sharing=sharing,
+        control=NodeControl(local, client, sharing, peer_providers),
+        tasks=tasks,
+        groups=groups,
+        watches=watches,
+        firewall=FirewallController(store, providers, local.gateways, local_id, watches.start_change),
+        select_node=select_node,
+        pruner=Pruner(retention, store=store, providers=providers, sources=local.sources, node=node, clock=clock),
+    )
+
+
+def _create_monitor(local: LocalAdapters, sharing: NodeSharing, provider: Provider) -> ProviderMonitor:
+    """Create a provider's monitor. The node's limits apply to its own providers, and the reserve to its machine."""
+    settings, limits, reserve = local.settings, ProviderLimits(), Resources()
+    if provider.info.origin == "internal":
+        limits, reserve = settings.resource_limits.to_provider_limits(), settings.system_reserve.to_resources()
+    if provider.info.id == LOCAL_CLUSTER_ID:
+        limits = settings.resource_limits.to_provider_limits()
+    limits = local.providers.get_limits(provider.info.id) or limits
+    gateway = local.gateways.get(provider.info.id)
+    measure, is_adopted = sharing.leases.measure_usage, sharing.controllers.is_own_app_adopted
+    return ProviderMonitor(
+        provider, local.store, local.owner, local.clock, gateway, limits, reserve, measure, is_adopted
+    )
+
+
+def _create_provider_supervisor(
+    local: LocalAdapters, client: Client, monitors: ProviderMonitorRegistry
+) -> ProviderSupervisor:
+    settings, role, environment = local.settings, local.role, local.environment
+    can_own_providers = role != "api" and node_mode.can_own_providers(settings)
+    if role != "api" and not can_own_providers:
+        log.info("registered providers are left to other nodes", hint="Set node_name to attach them to this node.")
+    fallback_urls = default_docker_sockets(Path.home(), os.getuid()) if environment.falls_back_to_docker else ()
+    return ProviderSupervisor(
+        node=settings.node_name,
+        providers=local.providers,
+        store=local.store,
+        monitors=monitors,
+        builder=local.builder,
+        remote_gateways=local.remote_gateways,
+        client=client,
+        local_provider_id=node_mode.get_local_provider_id(settings),
+        docker_urls=_list_docker_urls(settings),
+        shares_store=settings.shares_store,
+        can_own_providers=can_own_providers,
+        clock=local.clock,
+        local_cluster=LocalCluster(local.clusters, fallback_urls) if settings.mode == "k8s" else None,
+        host_candidates=list_host_candidates(settings, local.owner, local.secrets, environment.config_files),
+    )
+
+
+def _list_docker_urls(settings: Settings) -> tuple[str, ...]:
+    """Return the URLs at which to look for the local Docker engine."""
+    if not node_mode.uses_local_docker(settings):
+        log.info("local Docker engine disabled", mode=settings.mode, docker_host=settings.docker.host)
+        return ()
+    return (settings.docker.host,) if settings.docker.host else default_docker_sockets(Path.home(), os.getuid())

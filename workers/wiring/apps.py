@@ -1,0 +1,52 @@
+"""Wiring of `iarnet.apps`."""
+
+from contextlib import AsyncExitStack
+from functools import partial
+
+from activities.certificates import ensure_certificate_watch
+from activities.deployments import DeploymentRecordActivities
+from activities.retention import RetentionActivities
+from activities.rollouts import RolloutActivities
+from iarnet.apps.autoscaling.controller import AutoscalingController
+from iarnet.apps.environments.preview_triggers import PreviewTriggers
+from iarnet.apps.push.dispatcher import PushDispatcher
+from iarnet.apps.push.poller import RepositoryPoller
+from iarnet.apps.retention.janitor import run_retention_janitor
+from workers.adapters.node import NodeAdapters
+from workers.adapters.previews import create_preview_controller
+from workers.adapters.push import TemporalChangeStarter
+from workers.process.grpc_server import run_in_background
+from workers.wiring.base import Wiring
+
+
+def wire_apps(node: NodeAdapters) -> Wiring:
+    """Wire the records of changes, rollouts, autoscaling, previews, deploy on push and retention."""
+    store, sources, client, clock = node.store, node.sources, node.client, node.clock
+    notify_domain_removed = partial(ensure_certificate_watch, client, changed=True)
+    records = DeploymentRecordActivities(
+        store, node.select_node, "localhost", clock, notify_domain_removed, node.gateway
+    )
+    rollouts = RolloutActivities(store, node.gateway, client, clock)
+    triggers, starter = PreviewTriggers(store, sources, clock), TemporalChangeStarter(client, store, node.providers)
+    return Wiring(
+        shared=[
+            *(records.begin_change, records.plan_retry, records.get_analyzed_commit, records.finish_change),
+            *(rollouts.wake_rollout, rollouts.get_final_revision, rollouts.report_rollout_problem),
+        ],
+        node_local=[rollouts.analyze_rollout, RetentionActivities(node.pruner).prune_node],
+        controllers={
+            "recovered": [
+                AutoscalingController(store, node.watches.start_change, clock).controller,
+                create_preview_controller(store, node.providers, client, node.settings.node_name, clock).controller,
+                PushDispatcher(store, sources, starter, clock, [triggers.handle_event]).controller,
+                RepositoryPoller(store, sources, clock, [triggers.poll]).controller,
+            ]
+        },
+    )
+
+
+async def start_retention(stack: AsyncExitStack, node: NodeAdapters) -> None:
+    """Prune automatically until `stack` closes, if that is enabled."""
+    if node.settings.retention.automatic:
+        pruning = run_retention_janitor(node.pruner, node.store, node.settings.retention.images)
+        await stack.enter_async_context(run_in_background(pruning, "retention"))

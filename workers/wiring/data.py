@@ -1,0 +1,95 @@
+"""Wiring of `iarnet.data`."""
+
+from functools import partial
+
+from activities.backups import BackupActivities
+from activities.bindings import BindingActivities
+from activities.moves import MoveActivities
+from activities.open_runs import is_run_open
+from activities.resources import ResourceActivities
+from activities.restores import RestoreActivities
+from activities.startup.failure_logs import attach_failure_logs
+from iarnet.data.backups.janitor import BackupJanitor
+from iarnet.data.backups.restorer import Restorer
+from iarnet.data.backups.targets import BackupTargets
+from iarnet.data.backups.writer import BackupWriter
+from iarnet.data.resources.monitor import ResourceMonitor
+from iarnet.data.volumes.lifecycle import VolumeHelpers
+from iarnet.data.volumes.moves import VolumeMover
+from iarnet.runtime.controllers import Controller
+from workers.adapters.backups import BackupScheduleSync
+from workers.adapters.node import NodeAdapters
+from workers.adapters.volumes import create_volume_janitor
+from workers.recovery.missing_workflows import resume_lost_rotations
+from workers.wiring.base import Wiring
+
+_CLEANUP_S = 5.0
+
+
+def wire_data(node: NodeAdapters) -> Wiring:
+    """Wire volumes, backups, managed resources and bindings."""
+    settings, store, secrets, providers, clock = node.settings, node.store, node.secrets, node.providers, node.clock
+    name, catalog = settings.node_name, node.resource_catalog
+    helpers = VolumeHelpers(store, providers, node.builder, node.owner, settings.volumes.helper_image)
+    mover = VolumeMover(store, providers, helpers, clock)
+    moves = MoveActivities(mover)
+
+    work_dir = settings.data_dir / "restic"
+    targets = BackupTargets(
+        store, secrets, directory=settings.backup_dir, work_dir=work_dir, program=settings.backups.restic
+    )
+    restorer = Restorer(
+        store=store,
+        secrets=secrets,
+        providers=providers,
+        helpers=helpers,
+        targets=targets,
+        catalog=catalog,
+        firewall=node.firewall,
+        attach_logs=attach_failure_logs,
+    )
+    janitor = BackupJanitor(
+        store=store, targets=targets, restorer=restorer, is_open=partial(is_run_open, node.client), clock=clock
+    )
+    writer = BackupWriter(store, providers, helpers, targets, catalog, name)
+    backups = BackupActivities(store, targets, writer, catalog, clock)
+    restores = RestoreActivities(store, restorer, catalog, clock)
+
+    resources = ResourceActivities(store, secrets, catalog, clock)
+    bindings = BindingActivities(store, secrets, providers, catalog, clock)
+    monitor = ResourceMonitor(store, secrets, catalog, clock)
+    return Wiring(
+        shared=[
+            *moves.shared,
+            *(backups.begin_backup, backups.finish_backup, backups.expire_backups),
+            *(backups.plan_scheduled_backup, backups.report_missed_backup),
+            *(restores.begin_restore, restores.plan_restore, restores.begin_previous_backup, restores.finish_restore),
+            *(resources.plan_resource, resources.save_resource_settings, resources.require_intact_volumes),
+            *(resources.plan_resource_upgrade, resources.begin_resource_upgrade, resources.save_upgrade_backup),
+            *(resources.deploy_plugin_resource, resources.delete_plugin_resource, resources.begin_resource_deletion),
+            *(resources.abort_resource_deletion, resources.finish_resource_deletion),
+            *(bindings.add_binding, bindings.check_unbinding, bindings.update_binding, bindings.plan_binding_change),
+            *(bindings.generate_password, bindings.finish_password_change),
+            *(bindings.list_password_users, bindings.plan_password_restart),
+        ],
+        node_local=[
+            *moves.node_local,
+            *(backups.check_backup_target, backups.save_backup_part, backups.open_backup_target),
+            *(restores.stage_restore, restores.check_previous_backup, restores.remove_scratch),
+            *(restores.replace_volumes, restores.revert_volumes),
+            *(bindings.copy_binding_data, bindings.switch_password),
+        ],
+        startup={
+            "recovered": partial(resume_lost_rotations, node.client, store, secrets),
+            "api": partial(monitor.apply_configuration, name, settings.resources.urls),
+        },
+        controllers={
+            "recovered": [
+                create_volume_janitor(helpers, mover, node.client, name),
+                BackupScheduleSync(store, node.client, is_nightly=settings.backups.nightly).controller,
+                Controller("abandoned-backups", janitor.close_abandoned, scope="process", interval_s=_CLEANUP_S),
+                Controller("deleted-backups", janitor.purge_deleted, scope="process", interval_s=_CLEANUP_S),
+            ],
+            "api": [monitor.create_controller(settings.resources.check_interval_s)],
+        },
+    )

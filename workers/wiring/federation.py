@@ -1,0 +1,37 @@
+"""Wiring of `iarnet.federation`."""
+
+from functools import partial
+
+from activities.adoption import AdoptionActivities
+from activities.groups import GroupActivities
+from activities.leases import LeaseActivities
+from iarnet.federation.sharing.traffic import BorrowedGateways
+from iarnet.network.base import PeerMethods
+from workers.adapters.builds import register_build_methods
+from workers.adapters.node import NodeAdapters
+from workers.wiring.base import Wiring
+
+
+def wire_federation(node: NodeAdapters) -> Wiring:
+    """Wire the lending of providers, groups and adoption."""
+    sharing, exchange = node.sharing, node.control.exchange
+    gateways = BorrowedGateways(sharing.scopes, node.store.traffic, node.gateways)
+    return Wiring(
+        node_local=[
+            LeaseActivities(sharing.leases).check_lease,
+            GroupActivities(node.groups).reconcile_group,
+            AdoptionActivities(node.control.adoption).adopt_app,
+        ],
+        startup={"recovered": sharing.leases.recover},
+        controllers={"network": [exchange.controller, *node.groups.controllers]},
+        peer_methods=[exchange.register, gateways.register, node.groups.register, partial(_offer_providers, node)],
+    )
+
+
+def _offer_providers(node: NodeAdapters, methods: PeerMethods) -> None:
+    # Imported lazily: the workers do not need it to resume their work.
+    from iarnet.providers.peer.dispatcher import register_provider_methods
+
+    scopes = node.sharing.scopes
+    register_provider_methods(methods, scopes)
+    register_build_methods(methods, scopes, node.settings, sources=node.sources, pool=node.builder, clock=node.clock)

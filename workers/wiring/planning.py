@@ -1,0 +1,52 @@
+"""Wiring of `iarnet.planning`."""
+
+from functools import partial
+
+from activities.certificates import ensure_certificate_watch
+from activities.planning import PlanningActivities
+from iarnet.analysis.overrides import apply_overrides
+from iarnet.apps.environments.preview_domains import PreviewDomains
+from iarnet.apps.prepare.host_ports import HostPortAllocator
+from iarnet.apps.prepare.revisions import RevisionResolver
+from iarnet.planning.publish_policy import PublishPolicy
+from iarnet.providers.builds.image_tags import name_built_image
+from iarnet.store.placement_context import PlacementContexts
+from workers.adapters.analysis import create_analyzer
+from workers.adapters.node import NodeAdapters
+from workers.wiring.base import Wiring
+
+
+def wire_planning(node: NodeAdapters) -> Wiring:
+    """Wire the activities that resolve, place and plan a change."""
+    settings, store = node.settings, node.store
+    analyzer = create_analyzer(settings, node.sources)
+    name_image = partial(name_built_image, args=settings.builds.args, base_images=settings.builds.base_images)
+    revisions = RevisionResolver(
+        store,
+        node.sources,
+        node.secrets,
+        name_image,
+        apply_overrides,
+        node.clock,
+        analyzer,
+        node.providers,
+        node.builder,
+    )
+    docker = settings.docker
+    allowed_ports = docker.port_range if docker.publish_ports else None
+    gateway_ports = (settings.gateway.http_port, settings.gateway.https_port) if settings.gateway.enabled else ()
+    policy = PublishPolicy(docker.publish_address, allowed_ports, docker.network_pool, gateway_ports)
+    planning = PlanningActivities(
+        store,
+        node.providers,
+        HostPortAllocator(store.ledger, docker.port_range, policy, store.projects),
+        revisions,
+        node.owner,
+        settings.node_name,
+        node.clock,
+        settings.gateway.https_port,
+        node.builder,
+        PlacementContexts(store, settings.node_name, settings.placement_context),
+        preview_domains=PreviewDomains(store, partial(ensure_certificate_watch, node.client, changed=True)),
+    )
+    return Wiring(shared=[planning.prepare_change], node_local=[planning.select_providers])

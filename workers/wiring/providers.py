@@ -1,0 +1,63 @@
+"""Wiring of `iarnet.providers`."""
+
+from functools import partial
+
+from activities.backups import PauseActivities
+from activities.batch import BatchActivities
+from activities.builds import BuildActivities
+from activities.instance_recovery import RecoveryActivities
+from activities.instances import InstanceActivities
+from activities.open_runs import is_run_open
+from activities.reconcile import ReconcileActivities
+from iarnet.monitoring.log_collector import AppLogCollector
+from workers.adapters.node import NodeAdapters
+from workers.adapters.providers_readonly import create_client_controller
+from workers.wiring.base import Wiring
+
+
+def wire_providers(node: NodeAdapters) -> Wiring:
+    """Wire builds, the operations on instances, and reconciliation."""
+    store, providers, gateways, clock = node.store, node.providers, node.gateways, node.clock
+    expect_events, supervisor = node.monitors.expect_events, node.supervisor
+    logs = AppLogCollector(store, node.secrets.redact, node.settings.logs.max_bytes)
+    instances = InstanceActivities(
+        store, providers, node.builder, gateways, expect_events, clock, node.firewall, logs
+    )
+    locks = instances.removal_locks
+    recovery = RecoveryActivities(
+        store, providers, node.builder, gateways, expect_events, locks, node.secrets, clock, node.firewall
+    )
+    pauses = PauseActivities(store, providers, gateways, expect_events, locks, clock)
+    reconciliation = ReconcileActivities(
+        store,
+        providers,
+        gateways,
+        node.secrets,
+        node.owner,
+        clock,
+        start_change=node.watches.start_change,
+        is_open=partial(is_run_open, node.client),
+        clean_up_tasks=node.tasks.janitor.schedule_cleanup,
+    )
+    clients = create_client_controller(providers, store, supervisor.docker_urls, supervisor.local_cluster)
+    return Wiring(
+        shared=[pauses.unpause_instances],
+        node_local=[
+            instances.serve_app,
+            instances.pull_image,
+            instances.deploy_instance,
+            instances.await_instance,
+            instances.remove_instance,
+            instances.release_provider,
+            BatchActivities(instances, node.secrets).execute_batch,
+            recovery.restart_instance,
+            recovery.verify_instances,
+            pauses.pause_instances,
+            reconciliation.reconcile_provider,
+        ],
+        builds=[BuildActivities(store, node.builder, node.secrets).build_image],
+        controllers={
+            "process": [clients] if node.role == "api" else [],
+            "network": [node.peer_providers.create_controller()],
+        },
+    )

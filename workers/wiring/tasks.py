@@ -1,0 +1,38 @@
+"""Wiring of `iarnet.tasks`."""
+
+from activities.jobs import JobActivities
+from activities.tasks import TaskActivities
+from iarnet.tasks.claim_controller import ClaimController
+from iarnet.tasks.jobs.service import JobService
+from iarnet.tasks.port_forwarder import ClaimPortForwarder
+from iarnet.tasks.runner import TaskRunner
+from workers.adapters.jobs import create_job_controller
+from workers.adapters.node import NodeAdapters
+from workers.wiring.base import Wiring
+
+
+def wire_tasks(node: NodeAdapters) -> Wiring:
+    """Wire tasks, claims and scheduled jobs."""
+    settings, service, dispatcher = node.settings, node.tasks, node.tasks.dispatcher
+    runner = TaskRunner(
+        node.store,
+        node.providers,
+        node.builder,
+        node.secrets,
+        dispatcher,
+        service.janitor,
+        service.policy,
+        node.clock,
+        node.firewall.prepare_start,
+    )
+    tasks, jobs = TaskActivities(service, runner), JobService(service)
+    forwarder = ClaimPortForwarder(
+        node.store.tasks, node.providers, node=settings.node_name, publish_address=settings.docker.publish_address
+    )
+    claims = ClaimController(service, forwarder, settings.tasks.claim_failover_delay_s)
+    schedules = create_job_controller(jobs, node.client)
+    return Wiring(
+        shared=[tasks.submit_task, tasks.submit_claim, tasks.stop_task, JobActivities(jobs).start_due_runs],
+        watches=[tasks.run_task_attempt],
+        controllers={"recovered": [*dispatcher.controllers, service.controller, claims.controller, schedules]},
+    )

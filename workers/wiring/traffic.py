@@ -1,0 +1,24 @@
+"""Wiring of `iarnet.traffic`."""
+
+from activities.certificates import CertificateActivities
+from iarnet.traffic.gateway.composite import create_refresh_controller
+from workers.adapters.node import NodeAdapters
+from workers.wiring.base import Wiring
+
+
+def wire_traffic(node: NodeAdapters) -> Wiring:
+    """Wire certificates, the mesh of gateways, relays and the firewall."""
+    certificates = CertificateActivities(node.store, node.secrets, node.gateway, node.issuers.by_kind, node.clock)
+    controllers = [node.mesh.controller, node.firewall.controller]
+    if node.settings.shares_store and node.settings.gateway.enabled:
+        controllers.append(create_refresh_controller(node.gateway))
+    return Wiring(
+        shared=[
+            certificates.get_certificate_status,
+            certificates.set_domain_error,
+            certificates.delete_certificate_keys,
+        ],
+        node_local=[certificates.issue_certificate],
+        controllers={"workers": controllers, "network": [node.relays.controller]},
+        peer_methods=[node.relays.register],
+    )
