@@ -9,6 +9,7 @@ from paths import Stopwatch, cache_directory, exclusive_lock, print_progress, ru
 
 VERSIONS = MappingProxyType(
     {
+        "actionlint": "1.7.12",
         "buf": "1.66.0",
         "consul": "1.7.3",
         "coredns": "1.8.4",
