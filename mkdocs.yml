@@ -147,13 +147,29 @@ nav:
       - api-versioning.md
       - requirements.md
   - Explanation:
-      - architecture.md
+      - Architecture:
+          - architecture.md
+          - architecture/apps.md
+          - architecture/federation.md
+          - architecture/data.md
+          - architecture/monitoring.md
+          - architecture/tasks.md
+          - architecture/traffic.md
+          - architecture/providers.md
+          - architecture/access.md
+          - architecture/analysis.md
+          - architecture/network.md
+          - architecture/scheduling.md
+          - architecture/planning.md
+          - architecture/node.md
+          - architecture/extending.md
       - repository/SECURITY.md
       - gossip.md
       - member-calls.md
       - peer-providers.md
       - tunnels.md
       - decisions/README.md
+      - repository/CONTRIBUTING.md
       - repository/AGENTS.md
       - Measurements:
           - benchmarks.md

@@ -7,6 +7,7 @@ import re
 import shlex
 import subprocess
 import sys
+import tomllib
 from pathlib import Path
 
 import pytest
@@ -22,10 +23,11 @@ from iarnet.models.component import Component
 from workflows.registry import WORKFLOWS
 
 ROOT = Path(__file__).parents[3]
-DOCUMENTS = sorted([*ROOT.glob("*.md"), *ROOT.glob("docs/**/*.md"), *ROOT.glob("examples/**/README.md")])
+READMES = ("examples/**/README.md", "tests/*/README.md", "tools/*/README.md", "web/README.md")
+DOCUMENTS = sorted(path for pattern in ("*.md", "docs/**/*.md", *READMES) for path in ROOT.glob(pattern))
 FOLDERS = "iarnet|workflows|activities|workers|api|tests|docs|examples|tools"
 LINK = re.compile(r"\]\(([^)\s]+)\)")
-PATH = re.compile(rf"`((?:{FOLDERS})/[a-z0-9_./-]+)`")
+PATH = re.compile(rf"`((?:{FOLDERS})/[a-z0-9_./{{}},-]+)`")
 FENCE = re.compile(r"(<!-- runnable -->\n+)?^```(\w*)\n(.*?)^```", re.MULTILINE | re.DOTALL)
 INLINE = re.compile(r"`(iarnet [^`]+)`")
 MAKE = re.compile(r"(?:`|^\$ |\n```sh\n)make ([a-z-]+)", re.MULTILINE)
@@ -65,6 +67,17 @@ def usage_error(arguments: list[str]) -> str:
     return "" if done.exit_code == 0 else done.stderr or str(done.exception)
 
 
+def expand_braces(pattern: str) -> list[str]:
+    """Return the paths that a shell makes of a pattern such as `a/{b,c}.py`."""
+    if not (group := re.search(r"\{([^{}]*)\}", pattern)):
+        return [pattern]
+    return [path for part in group[1].split(",") for path in expand_braces(pattern.replace(group[0], part, 1))]
+
+
+def find_missing_paths(text: str) -> list[str]:
+    return [path for pattern in PATH.findall(text) for path in expand_braces(pattern) if not (ROOT / path).exists()]
+
+
 def test_finds_documents_and_commands() -> None:
     assert len(DOCUMENTS) > 20
     assert sum(len(commands(document)) for document in DOCUMENTS) > 100
@@ -78,8 +91,26 @@ def test_links_resolve(document: Path) -> None:
 
 @each
 def test_paths_exist(document: Path) -> None:
-    text = FENCE.sub("", document.read_text())
-    assert [path for path in PATH.findall(text) if not (ROOT / path).exists()] == []
+    assert find_missing_paths(FENCE.sub("", document.read_text())) == []
+
+
+def test_missing_path_in_braces_is_detected() -> None:
+    assert find_missing_paths("`iarnet/{store,providers}/{base,sql}.py`") == ["iarnet/providers/sql.py"]
+
+
+def test_architecture_repeats_no_diagram() -> None:
+    pages = [ROOT / "docs/architecture.md", *ROOT.glob("docs/architecture/*.md")]
+    diagrams = [(page.stem, body) for page in pages for _, _, body in FENCE.findall(page.read_text())]
+    assert len({body for _, body in diagrams}) == len(diagrams)
+    assert "Gossip engine" in dict(diagrams)["network"]
+    assert "Peer provider" in dict(diagrams)["federation"]
+
+
+def test_architecture_shows_the_enforced_layers() -> None:
+    layers = tomllib.loads((ROOT / "pyproject.toml").read_text())["tool"]["importlinter"]["contracts"][0]["layers"]
+    [diagram] = [body for _, _, body in FENCE.findall((ROOT / "docs/architecture.md").read_text()) if " > " in body]
+    shown = [layer for line in diagram.splitlines() for layer in line.rpartition("  ")[2].split(" > ")]
+    assert shown == [layer.replace("iarnet.", "") for layer in layers]
 
 
 @each
@@ -134,10 +165,20 @@ def test_readme_is_short() -> None:
     assert len((ROOT / "README.md").read_text().splitlines()) <= 120
 
 
+def summarize_status(record: Path) -> str:
+    """Return a decision's status as the index shows it, such as `Partly superseded by 0014, 0102`."""
+    status = record.read_text().partition("Status: ")[2].partition("\n\n")[0]
+    if "superseded by" not in status.lower():
+        return re.split(r"[.;]", status)[0]
+    successors = sorted(set(re.findall(r"\[(\d{4})\]", status)))
+    return f"{status.partition(' by')[0]} by {', '.join(successors)}"
+
+
 def test_decisions_are_complete_and_indexed() -> None:
     files = sorted((ROOT / "docs" / "decisions").glob("[0-9]*.md"))
     index = (ROOT / "docs" / "decisions" / "README.md").read_text()
-    assert LINK.findall(index) == [file.name for file in files]
+    rows = re.findall(r"^\| \[\d+\]\((\S+)\) \| .* \| (.*) \|$", index, re.MULTILINE)
+    assert sorted(rows) == [(file.name, summarize_status(file)) for file in files]
     assert len({file.name[:4] for file in files}) == len(files)
     for file in files:
         text = file.read_text()
