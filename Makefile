@@ -6,12 +6,15 @@ BASE ?=
 IMAGE ?= iarnet:latest
 PREFIX ?= /usr/local
 PROVIDER ?= docker
+SHARD =
 RUN = DOCKER_HOST="$$($(PYTHON) tools/setup/machine.py host)" .venv/bin/python -m
 QUICKSTART_docker = workers.process.quickstart
 QUICKSTART_kubernetes = tools.cluster.kubernetes
 
+$(if $(SHARD),$(if $(filter test-all,$(MAKECMDGOALS)),,$(error SHARD applies only to `make test-all`)))
+
 .DEFAULT_GOAL := help
-.PHONY: help venv machine machine-down check protos quick test journeys test-all bench chaos fuzz up down cluster cluster-down clean
+.PHONY: help venv machine machine-down check protos quick test journeys test-all durations bench chaos fuzz up down cluster cluster-down clean
 .PHONY: docs openapi web web-optional web-types sdk build docker-build install
 .PHONY: api-check api-baseline
 # The virtual environment and the images build in parallel.
@@ -71,8 +74,11 @@ test: ## set up, lint, and run all tests except the journeys and those marked sl
 journeys: ## follow users across features, from a goal to its result (CI runs this after `make test`)
 	@$(PYTHON) tools/setup/verify.py journeys $(ARGS)
 
-test-all: ## both, and the slow tests
-	@$(PYTHON) tools/setup/verify.py test-all $(ARGS)
+test-all: ## both, and the slow tests; SHARD=3/10 runs one part
+	@$(PYTHON) tools/setup/verify.py test-all $(if $(SHARD),"--shard=$(SHARD)") $(ARGS)
+
+durations: ## balance the shards with the times that their last runs left in build/durations
+	@$(PYTHON) tools/setup/shards.py
 
 bench: venv machine ## run the benchmarks (ARGS="throughput")
 	@.venv/bin/python -m tools.bench $(ARGS)

@@ -10,6 +10,8 @@ import pytest
 from hypothesis import settings
 
 from iarnet.runtime import gc_tuning
+from tests.support.inherited_state import reset_inherited_state
+from tests.support.shards import Shard
 
 if TYPE_CHECKING:
     from tests.support.providers.kubernetes_cluster import KubernetesCluster
@@ -26,6 +28,7 @@ EXCLUDED_MARKERS = {"quick": {"slow", "docker"}, "test": {"slow"}, "journeys": {
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--tier", choices=list(EXCLUDED_MARKERS), default="test-all", help="the Make target's selection")
+    parser.addoption("--shard", metavar="i/n", help="run one of n parts of similar duration")
     parser.addoption("--update-access-matrix", action="store_true", help="rewrite tests/unit/api/access_matrix.txt")
 
 
@@ -36,9 +39,12 @@ def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool 
     return True if collection_path.parent == TESTS and is_excluded else None
 
 
-def pytest_configure() -> None:
-    """Pause garbage collection: test collection creates a million long-lived objects."""
-    gc.disable()
+@pytest.hookimpl(trylast=True)  # after pytest has chosen its own colors
+def pytest_configure(config: pytest.Config) -> None:
+    reset_inherited_state()
+    if (shard := config.getoption("shard")) is not None:
+        config.pluginmanager.register(Shard(shard))
+    gc.disable()  # test collection creates a million long-lived objects
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
@@ -60,8 +66,6 @@ def isolated_contexts(tmp_path_factory: pytest.TempPathFactory) -> Iterator[None
     """Keep the CLI away from the contexts in the developer's home directory."""
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("IARNET_CONTEXTS_FILE", str(tmp_path_factory.getbasetemp() / "contexts.json"))
-        patch.delenv("IARNET_CONTEXT", raising=False)
-        patch.delenv("IARNET_PROJECT", raising=False)
         yield
 
 

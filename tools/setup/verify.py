@@ -1,6 +1,7 @@
 """Run the linters or a test tier: `verify.py check | quick | test | journeys | test-all [pytest arguments]`."""
 
 import os
+import signal
 import subprocess
 import sys
 from collections.abc import Sequence
@@ -8,6 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from paths import Stopwatch, cache_directory, print_progress
+from shards import parse_shard
 
 ROOT = Path(__file__).resolve().parents[2]
 PROGRAMS = ROOT / ".venv" / "bin"
@@ -31,11 +33,13 @@ def main() -> int:
     command, arguments = sys.argv[1], sys.argv[2:]
     if command == "check":
         return bool(run_checks())
+    needs_checks = _read_shard_number(arguments) == 1 and command != "journeys"
+    os.umask(0o022)  # tests run the installed programs as other users too
     # Images take longest on a fresh machine, so they build while the steps that need no engine run.
     options = MACHINE_OPTIONS.get(command)
     machine = subprocess.Popen([*MACHINE, "all", *options]) if options else None
     venv = subprocess.run([sys.executable, ROOT / "tools" / "setup" / "virtualenv.py"], check=False)
-    failed = [] if venv.returncode or command == "journeys" else run_checks()
+    failed = run_checks() if needs_checks and not venv.returncode else []
     # Otherwise the first browser test would build the console within its own timeout.
     if machine and subprocess.run([sys.executable, CONSOLE[1], "build"], cwd=ROOT, check=False).returncode:
         failed.append("console build")
@@ -57,6 +61,15 @@ def run_checks() -> list[str]:
         print_progress(f"--- {name}\n{output.rstrip()}")
     print_progress(f"check   {len(CHECKS) - len(failed)} of {len(CHECKS)} passed ({watch})")
     return list(failed)
+
+
+def _read_shard_number(arguments: Sequence[str]) -> int:
+    """Return i of `--shard=i/n`, by default 1. Exit if it is invalid, before minutes are spent on the setup."""
+    text = next((each.removeprefix("--shard=") for each in arguments if each.startswith("--shard=")), "1/1")
+    try:
+        return parse_shard(text)[0]
+    except ValueError as error:
+        sys.exit(str(error))
 
 
 def _run_check(argv: Sequence[str]) -> subprocess.CompletedProcess[str]:
@@ -89,7 +102,11 @@ def _run_tests(tier: str, arguments: Sequence[str]) -> int:
     parallel = ["-n", "2" if tier == "quick" else "3", "--dist", "loadfile", "--no-loadscope-reorder"]
     options = ["-q", "-ra", "--durations=10", f"--tier={tier}", *parallel, *color]
     argv = [str(PROGRAMS / "python"), "-m", "pytest", *options, *arguments]
-    return subprocess.run(argv, cwd=ROOT, env=environment, check=False).returncode
+    # The tests restore SIGHUP, so under `nohup` only a session of their own protects them from a hangup. They end
+    # with this process, because `run` kills its child on an exception.
+    is_detached = signal.getsignal(signal.SIGHUP) == signal.SIG_IGN
+    signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
+    return subprocess.run(argv, cwd=ROOT, env=environment, start_new_session=is_detached, check=False).returncode
 
 
 if __name__ == "__main__":
