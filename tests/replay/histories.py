@@ -15,6 +15,8 @@ from temporalio.api.history.v1 import HistoryEvent
 from temporalio.client import WorkflowHistory
 
 from activities.options import WATCH_WORKFLOW_TYPES
+from workers.temporal.replay import create_replayer
+from workflows.registry import WORKFLOWS
 
 HISTORY_DIR = Path(__file__).parent / "histories"
 # Host paths, as opposed to paths inside a container and placeholders.
@@ -24,6 +26,12 @@ HOST_PATHS = re.compile(r"/(tmp|home|root|work|run|Users|var/folders|private)/")
 def load_history(path: Path) -> WorkflowHistory:
     text = gzip.decompress(path.read_bytes()).decode()
     return WorkflowHistory.from_json(json.loads(text)["id"], json.loads(text)["history"])
+
+
+async def replay(history: WorkflowHistory, workflows: Sequence[type] = WORKFLOWS) -> None:
+    """Replay a history with only its own workflow, because the replayer validates each one in a new sandbox."""
+    name = history.events[0].workflow_execution_started_event_attributes.workflow_type.name
+    await create_replayer([each for each in workflows if each.__name__ == name]).replay_workflow(history)
 
 
 def save_history(name: str, history: WorkflowHistory, replacements: Mapping[str, str]) -> None:

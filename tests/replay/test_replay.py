@@ -2,7 +2,6 @@
 
 import re
 from collections import defaultdict
-from collections.abc import Sequence
 from pathlib import Path
 
 import pytest
@@ -10,9 +9,8 @@ from temporalio.api.enums.v1 import EventType
 from temporalio.client import WorkflowHistory
 from temporalio.workflow import NondeterminismError
 
-from tests.replay.histories import HISTORY_DIR, HOST_PATHS, history_text, load_history, with_unknown_fields
+from tests.replay.histories import HISTORY_DIR, HOST_PATHS, history_text, load_history, replay, with_unknown_fields
 from tests.replay.incompatible import DeployApp
-from workers.temporal.replay import create_replayer
 from workflows.registry import WORKFLOWS
 
 HISTORIES = sorted(HISTORY_DIR.glob("*.json.gz"))
@@ -21,10 +19,6 @@ FAILED = (EventType.EVENT_TYPE_WORKFLOW_EXECUTION_FAILED, EventType.EVENT_TYPE_W
 
 def _name(path: Path) -> str:
     return path.name.removesuffix(".json.gz")
-
-
-async def replay(history: WorkflowHistory, workflows: Sequence[type] = WORKFLOWS) -> None:
-    await create_replayer(workflows).replay_workflow(history)
 
 
 @pytest.mark.parametrize("path", HISTORIES, ids=_name)

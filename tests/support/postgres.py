@@ -59,24 +59,18 @@ def temporary_cluster() -> Iterator[str]:
 
 def execute_sql(server: str, statement: str) -> None:
     """Run one statement outside a transaction in the `postgres` database."""
-    _psql(server, statement)
+    _psql(f"{server}/postgres", statement)
 
 
-def reset_database(server: str) -> None:
-    """Reset the `postgres` database, which is ten times faster than creating a new one."""
-    statements = (
-        "SET client_min_messages = warning",
-        "SELECT pg_terminate_backend(pid) FROM pg_stat_activity"
-        " WHERE datname = current_database() AND pid <> pg_backend_pid()",
-        "DROP SCHEMA public CASCADE",
-        "CREATE SCHEMA public",
-    )
-    _psql(server, *statements)
+def reset_database(server: str, template: str = "template0") -> None:
+    """Replace the `postgres` database with a copy of another one, by default an empty one."""
+    create = f"CREATE DATABASE postgres TEMPLATE {template} STRATEGY FILE_COPY"
+    _psql(f"{server}/template1", "DROP DATABASE postgres WITH (FORCE)", create)
 
 
-def _psql(server: str, *statements: str) -> None:
+def _psql(url: str, *statements: str) -> None:
     commands = [argument for statement in statements for argument in ("-c", statement)]
-    psql = [str(BIN / "psql"), "-qX", "-v", "ON_ERROR_STOP=1", f"{server}/postgres", *commands]
+    psql = [str(BIN / "psql"), "-qX", "-v", "ON_ERROR_STOP=1", url, *commands]
     subprocess.run(psql, check=True, stdout=subprocess.DEVNULL)
 
 

@@ -17,12 +17,13 @@ from iarnet.store.sql import SqlStore
 async def new_store(file: Path, clock: Clock) -> SqlStore:
     """Open a new SQLite store in `file`."""
     file.parent.mkdir(parents=True, exist_ok=True)
-    file.write_bytes(_migrated_database())
+    file.write_bytes(build_migrated_database())
     return await open_store(f"sqlite:///{file}", clock)
 
 
 @cache
-def _migrated_database() -> bytes:
+def build_migrated_database() -> bytes:
+    """Return an SQLite file with the current schema."""
     with tempfile.TemporaryDirectory() as folder:
         file = Path(folder) / "iarnet.db"
         engine = create_engine(f"sqlite:///{file}")

@@ -4,6 +4,7 @@ import asyncio
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
+from datetime import timedelta
 from typing import Any
 
 import pytest
@@ -20,7 +21,7 @@ from iarnet.models.watch_state import AutoRestartHold, HealthWatchState, Restart
 from iarnet.models.workflow_io import ChangeRequest
 from tests.support.node import harness
 from workers.sandbox import create_workflow_runner
-from workflows.registry import WORKFLOWS
+from workflows.health_watch import HealthWatch
 from workflows.runtime.interceptor import WorkflowFailureInterceptor
 
 RestartHandler = Callable[[RestartInput], Awaitable[RestartResult]]
@@ -97,12 +98,18 @@ async def run_watch(
         Worker(
             client,
             task_queue=SHARED_TASK_QUEUE,
-            workflows=WORKFLOWS,
+            workflows=[HealthWatch],
             activities=activities,
             workflow_runner=create_workflow_runner(),
             interceptors=[WorkflowFailureInterceptor()],
         ),
-        Worker(client, task_queue=node_task_queue(NODE), activities=activities),
+        Worker(
+            client,
+            task_queue=node_task_queue(NODE),
+            activities=activities,
+            # An activity learns of its cancellation from a heartbeat.
+            max_heartbeat_throttle_interval=timedelta(seconds=0.1),
+        ),
     ):
         handle: WorkflowHandle[Any, Any] = await client.start_workflow(
             "HealthWatch",

@@ -11,6 +11,7 @@ from temporalio.exceptions import ApplicationError
 from activities.options import SHARED_TASK_QUEUE
 from iarnet.models.access import ACTOR_MEMO_KEY, SYSTEM_ACTOR
 from iarnet.planning.operation_batches import MIN_BATCH_SIZE
+from tests.replay.histories import replay
 from tests.support.resets import Run, get_latest_run, list_reset_points, reset_run
 from tests.support.stores import new_store
 from tests.workflows.release_harness import (
@@ -20,7 +21,6 @@ from tests.workflows.release_harness import (
     instance_name,
     wait_for_error,
 )
-from workers.temporal.replay import create_replayer
 
 
 @pytest.fixture
@@ -52,12 +52,16 @@ async def assert_refused(client: Client, node: ReleaseHarness, run: Run, reason:
         assert isinstance(error, ApplicationError)
         assert error.message.startswith("ResetRefused: ")
         assert reason in error.message
-        await create_replayer().replay_workflow(await reset.fetch_history())
+        await replay(await reset.fetch_history())
     assert calls == []
     assert (await node.store.deployments.list(app), await node.store.apps.get(app)) == before
 
 
-@pytest.mark.parametrize(("node", "app"), [(2, "single"), (MIN_BATCH_SIZE, "batched")], indirect=["node"])
+@pytest.mark.parametrize(
+    ("node", "app"),
+    [(2, "single"), pytest.param(MIN_BATCH_SIZE, "batched", marks=pytest.mark.slow)],
+    indirect=["node"],
+)
 async def test_reset_retries_and_keeps_what_is_healthy(client: Client, node: ReleaseHarness, app: str) -> None:
     node.broken.add(instance_name(app, "api", 1))
     failed = await finish(client, await node.deploy(app, 1, on_failure="hold"), "ProviderRefused")
@@ -66,7 +70,7 @@ async def test_reset_retries_and_keeps_what_is_healthy(client: Client, node: Rel
         retry = await finish(client, reset := await reset_run(client, failed, event_id), "ProviderRefused")
         deployment = await node.last_deployment(app)
         assert (deployment.number, deployment.cause, deployment.run_id) == (number, "retry", retry.run_id)
-        await create_replayer().replay_workflow(await reset.fetch_history())
+        await replay(await reset.fetch_history())
 
     node.broken.clear()
     await finish(client, await reset_run(client, retry, (await list_reset_points(retry))[-1]))

@@ -11,11 +11,11 @@ from shutil import copytree
 import pytest
 from typer.testing import CliRunner, Result
 
-from iarnet.cli.main import app as program
 from iarnet.models.move import Move, MovePlan
 from iarnet.secrets.encrypted_store import EncryptedSecretStore
 from iarnet.store.factory import open_store
 from tests.contract.store.builders import GIT
+from tests.support.cli import app as program
 from tests.support.data.backups import damage_largest_pack, require_restic
 from tests.support.data.s3_server import ACCESS_KEY, SECRET_KEY, run_s3_server
 from tests.support.postgres import temporary_cluster

@@ -21,7 +21,6 @@ from typer.testing import CliRunner, Result
 
 from api.app import create_app
 from api.context import ApiContext
-from iarnet.cli.main import app as program
 from iarnet.errors import AlreadyExists, NotFound
 from iarnet.models.activity_io import BeginChangeInput
 from iarnet.models.analysis import Analysis
@@ -40,6 +39,7 @@ from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.runtime.address_file import publish_address
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from iarnet.store.base import Store
+from tests.support.cli import app as program
 from tests.support.network.peers import StaticNetwork
 from tests.support.providers.registries import OfflineRegistryClient
 from tests.support.stores import create_audit_log, new_store

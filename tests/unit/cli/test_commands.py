@@ -13,10 +13,11 @@ from typer.testing import CliRunner
 from iarnet.cli import suggestions
 from iarnet.cli.arguments import is_app_name, parse_key_values, parse_replica_counts, to_repository_url
 from iarnet.cli.client import ApiClient
-from iarnet.cli.main import _program, app
+from iarnet.cli.main import _program
 from iarnet.cli.output import prefix_with_component_name
 from iarnet.errors import InvalidInput
 from iarnet.runtime.address_file import publish_address
+from tests.support.cli import app
 from tests.support.providers.registries import REJECTED_PASSWORD
 from workers.process.data_directory import lock_data_directory
 
@@ -540,8 +541,7 @@ class CliProcess:
         environ = {k: v for k, v in os.environ.items() if not k.startswith("IARNET_")}
         environ |= {"HOME": str(node.home), "IARNET_DATA_DIR": str(node.data_dir)}
         # Background jobs of a shell ignore SIGINT, and this process would inherit that.
-        restore_sigint = "import signal; signal.signal(signal.SIGINT, signal.default_int_handler)"
-        code = f"{restore_sigint}; from iarnet.cli.main import main; main()"
+        code = "from iarnet.cli.main import main; main()"
         self.process = subprocess.Popen(
             [sys.executable, "-c", code, *args],
             env=environ,

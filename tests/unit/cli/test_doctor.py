@@ -12,8 +12,8 @@ from typer.testing import CliRunner
 
 from iarnet.cli.doctor.checks import run_doctor_checks
 from iarnet.cli.doctor.result import DoctorCheckContext
-from iarnet.cli.main import app as program
 from iarnet.config.settings import load_settings
+from tests.support.cli import app as program
 from tests.support.providers.process_harness import require_sandbox
 
 

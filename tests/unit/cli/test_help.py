@@ -9,7 +9,7 @@ from typer.testing import CliRunner
 from iarnet.analysis import overrides
 from iarnet.analysis.declarations.schedules import SCHEDULE_KEYS
 from iarnet.cli.command_tree import HELP_SECTIONS
-from iarnet.cli.main import app
+from tests.support.cli import app
 
 COMMANDS = get_command(app).commands
 GROUPS = {name: command.commands for name, command in COMMANDS.items() if hasattr(command, "commands")}

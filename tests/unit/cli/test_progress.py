@@ -16,8 +16,8 @@ from fastapi.responses import PlainTextResponse, RedirectResponse, StreamingResp
 from rich.console import Console
 from typer.testing import CliRunner
 
-from iarnet.cli.main import app as program
 from iarnet.cli.progress import LiveTableRenderer
+from tests.support.cli import app as program
 
 RUN = {"workflow_id": "change.shop", "run_id": "r", "url": "", "follow": "/api/v1/runs/change.shop/r"}
 WEB = {"component": "web", "phase": "starting", "detail": "", "provider_id": "memory", "instance": ""}

@@ -31,10 +31,8 @@ def find_private_imports(tree: ast.Module) -> Iterator[str]:
             for name in (prefix + alias.name for alias in node.names):
                 if name.split(".")[0] not in PACKAGES and re.search(r"(^|\.)_(?!_)", name):
                     yield name
-        elif isinstance(node, ast.Call) and ast.unparse(node.func).endswith("__import__"):
-            yield "__import__"
-        elif getattr(node, "id", None) == "import_module" or getattr(node, "attr", None) == "import_module":
-            yield "import_module"
+        elif (name := getattr(node, "id", "") or getattr(node, "attr", "")) in ("__import__", "import_module"):
+            yield name
 
 
 def test_product_uses_only_public_imports() -> None:

@@ -15,11 +15,11 @@ from typer.testing import CliRunner
 
 from iarnet import errors
 from iarnet.analysis.overrides import apply_overrides
-from iarnet.cli.main import app
 from iarnet.errors import InvalidInput
 from iarnet.models.analysis import Analysis
 from iarnet.models.app import AppOverrides
 from iarnet.models.component import Component
+from tests.support.cli import app
 from workflows.registry import WORKFLOWS
 
 ROOT = Path(__file__).parents[3]

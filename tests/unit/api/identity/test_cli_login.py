@@ -21,7 +21,6 @@ from typer.testing import CliRunner, Result
 from api.context import ApiContext
 from api.rate_limits import RateLimiter
 from iarnet.cli.contexts import ContextFile
-from iarnet.cli.main import app as program
 from iarnet.cli.output import ConsoleOutput
 from iarnet.cli.session import CliSession
 from iarnet.config.auth import AuthSettings
@@ -30,6 +29,7 @@ from iarnet.errors import Unauthorized
 from iarnet.models.audit import AuditFilter
 from iarnet.runtime.address_file import publish_address
 from tests.contract.store.builders import ManualClock
+from tests.support.cli import app as program
 from tests.support.oidc_provider import CLIENT_ID, CLIENT_SECRET, run_oidc_provider
 from tests.support.users import PASSWORD
 from tests.unit.api.conftest import TOKEN
