@@ -540,7 +540,6 @@ class CliProcess:
     def __init__(self, node, *args: str) -> None:
         environ = {k: v for k, v in os.environ.items() if not k.startswith("IARNET_")}
         environ |= {"HOME": str(node.home), "IARNET_DATA_DIR": str(node.data_dir)}
-        # Background jobs of a shell ignore SIGINT, and this process would inherit that.
         code = "from iarnet.cli.main import main; main()"
         self.process = subprocess.Popen(
             [sys.executable, "-c", code, *args],
