@@ -46,11 +46,11 @@ class ProviderMonitor:
     Failed instances are suspended in `gateway`. `limits` and `system_reserve` reduce the provider's resources to the
     share available to applications. `measure_borrowed` returns what other members' instances use on a provider; like
     this node's own, they count by their leases. `is_adopted` tells whether an application's instances with this
-    node's own label are watched through another provider.
+    node's own label are watched through another provider. `sum_machine_usage` returns `own_usage` of the other
+    providers on its machine, which is not foreign either.
 
     Attributes:
         own_usage: What the managed instances of this provider used at the last measurement.
-        sum_machine_usage: Returns `own_usage` of the other providers on its machine, which is not foreign either.
     """
 
     def __init__(
@@ -64,10 +64,11 @@ class ProviderMonitor:
         system_reserve: Resources = Resources(),
         measure_borrowed: Callable[[str], Awaitable[Resources]] | None = None,
         is_adopted: Callable[[str], bool] = lambda app: False,
+        sum_machine_usage: Callable[[], Resources] = Resources,
     ) -> None:
         self.provider = provider
         self.own_usage = Resources()
-        self.sum_machine_usage: Callable[[], Resources] = Resources
+        self._sum_machine_usage = sum_machine_usage
         self._store = store
         self._owner = owner
         self._clock = clock
@@ -297,7 +298,7 @@ class ProviderMonitor:
             own = measured.requested
         if self._measure_borrowed:
             own += await self._measure_borrowed(self.provider.info.id)
-        self.own_usage, self._managed_usage = own, own + self.sum_machine_usage()
+        self.own_usage, self._managed_usage = own, own + self._sum_machine_usage()
         self._capacity = limit_capacity(measured, self._managed_usage, self._limits, self._system_reserve)
         self._measure_at = time.monotonic() + _MEASURE_INTERVAL_PER_INSTANCE_S * len(usage)
         await self._usage_recorder.record(self.provider.info, measured, usage, interval_s=self._measure_interval_s)

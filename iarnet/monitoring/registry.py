@@ -17,9 +17,9 @@ log = structlog.get_logger()
 
 
 class ProviderMonitorRegistry:
-    """Runs one monitor for each provider that is attached to this node."""
+    """Runs one monitor for each attached provider. `create_monitor` gets the provider and its `sum_machine_usage`."""
 
-    def __init__(self, create_monitor: Callable[[Provider], ProviderMonitor]) -> None:
+    def __init__(self, create_monitor: Callable[[Provider, Callable[[], Resources]], ProviderMonitor]) -> None:
         self._create_monitor = create_monitor
         self._monitors: dict[str, ProviderMonitor] = {}
         self._tasks: dict[str, asyncio.Task[None]] = {}
@@ -27,8 +27,7 @@ class ProviderMonitorRegistry:
 
     async def add(self, provider: Provider) -> None:
         """Store the provider's initial state for placement, and start monitoring it."""
-        monitor = self._create_monitor(provider)
-        monitor.sum_machine_usage = lambda: self._sum_machine_usage(provider.info)
+        monitor = self._create_monitor(provider, lambda: self._sum_machine_usage(provider.info))
         async with self._added:
             self._monitors[provider.info.id] = monitor
             self._added.notify_all()

@@ -16,7 +16,8 @@ class TaskPolicy:
     """The `tasks` settings, and the node that applies them. `owner` labels its instances.
 
     `placement` has the configured placement policy and the node's location. `max_peer_priority` is
-    `sharing.max_priority`, and `max_app_log_bytes` is `logs.max_size`.
+    `sharing.max_priority`, and `max_app_log_bytes` is `logs.max_size`. `leaderless_s` is how long the work of a group
+    waits without word from a leader before it starts in this node's own order.
     """
 
     node: str
@@ -30,6 +31,7 @@ class TaskPolicy:
     max_file_storage_bytes: int
     retention_s: float
     max_app_log_bytes: int = 0
+    leaderless_s: float = 30.0
     max_peer_priority: int = DEFAULT_MAX_PEER_PRIORITY
     placement: PlacementContext = field(default_factory=PlacementContext)
 

@@ -74,7 +74,7 @@ class TaskDispatcher:
         self._on_dispatch = on_dispatch
         self.reservations = reservations
         self.preemptor = TaskPreemptor(store.tasks, reservations, policy.node, clock, self.wake, on_preempt)
-        self.turns = GroupTurns(self.wake)
+        self.turns = GroupTurns(self.wake, policy.leaderless_s)
         self._store = store
         self._workflows = workflows
         self._policy = policy

@@ -1,5 +1,6 @@
 """Holds back queued work until its group's leader gives it the turn. All of this is soft state."""
 
+import asyncio
 import time
 from collections.abc import Callable, Iterable, Sequence
 
@@ -14,14 +15,13 @@ class GroupTurns:
 
     Attributes:
         heads: This node's next workload in each group that has any.
-        on_head_change: Called when `heads` has changed.
-        leaderless_s: How long work waits without word from a leader.
+        changed: Set when `heads` has changed.
     """
 
-    def __init__(self, on_turn_change: Callable[[], None]) -> None:
+    def __init__(self, on_turn_change: Callable[[], None], leaderless_s: float) -> None:
         self.heads: dict[str, QueueHead] = {}
-        self.on_head_change: Callable[[], None] = lambda: None
-        self.leaderless_s = 30.0
+        self.changed = asyncio.Event()
+        self._leaderless_s = leaderless_s
         self._on_turn_change = on_turn_change
         self._turns: dict[str, QueueRank | None] = {}
         self._heard_at: dict[str, float] = {}
@@ -32,13 +32,13 @@ class GroupTurns:
         heads = {name: queue.head for name, queue in split_by_group(queued, providers).items()}
         if heads != self.heads:
             self.heads = heads
-            self.on_head_change()
+            self.changed.set()
 
     def list_deferred(self, queued: Sequence[Task], providers: Iterable[ProviderState]) -> dict[str, str]:
         """Return the reason for each task that must not start yet, by task ID. Nothing is changed."""
         reasons: dict[str, str] = {}
         for name, (head, tasks) in split_by_group(queued, providers).items():
-            if time.monotonic() - self._heard_at.get(name, self._started_at) > self.leaderless_s:
+            if time.monotonic() - self._heard_at.get(name, self._started_at) > self._leaderless_s:
                 continue
             turn = self._turns.get(name)
             # Work that outranks the holder of the turn is ahead of all other members' too.

@@ -282,7 +282,7 @@ def _component(name: str, revision: int, webs: int, placement: PlacementConstrai
     )
 
 
-def _unexpected_monitor(provider: Any) -> Any:
+def _unexpected_monitor(provider: Any, _: object) -> Any:
     raise AssertionError(f"unexpected monitor for {provider}")
 
 

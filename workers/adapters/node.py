@@ -2,6 +2,7 @@
 
 import asyncio
 import os
+from collections.abc import Callable
 from contextlib import AsyncExitStack
 from dataclasses import dataclass
 from functools import partial
@@ -124,7 +125,9 @@ async def open_node_adapters(
     )
 
 
-def _create_monitor(local: LocalAdapters, sharing: NodeSharing, provider: Provider) -> ProviderMonitor:
+def _create_monitor(
+    local: LocalAdapters, sharing: NodeSharing, provider: Provider, sum_machine_usage: Callable[[], Resources]
+) -> ProviderMonitor:
     """Create a provider's monitor. The node's limits apply to its own providers, and the reserve to its machine."""
     settings, limits, reserve = local.settings, ProviderLimits(), Resources()
     if provider.info.origin == "internal":
@@ -135,7 +138,16 @@ def _create_monitor(local: LocalAdapters, sharing: NodeSharing, provider: Provid
     gateway = local.gateways.get(provider.info.id)
     measure, is_adopted = sharing.leases.measure_usage, sharing.controllers.is_own_app_adopted
     return ProviderMonitor(
-        provider, local.store, local.owner, local.clock, gateway, limits, reserve, measure, is_adopted
+        provider,
+        local.store,
+        local.owner,
+        local.clock,
+        gateway,
+        limits,
+        reserve,
+        measure,
+        is_adopted,
+        sum_machine_usage,
     )
 
 

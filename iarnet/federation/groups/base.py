@@ -27,11 +27,9 @@ class GroupTiming:
         heartbeat_s: How often an unchanged update is repeated.
         election_delay_s: How long gossip must have reported the leader as failed. It bounds the rate of elections.
         silence_s: How long to wait for a node that gossip does not list yet, or that is alive but sends nothing.
-        leaderless_s: How long work waits without word from a leader before it starts in this node's own order.
     """
 
     tick_s: float = 1.0
     heartbeat_s: float = 5.0
     election_delay_s: float = 2.0
     silence_s: float = 15.0
-    leaderless_s: float = 30.0

@@ -85,7 +85,6 @@ class GroupExchange:
         self._links: dict[tuple[str, str], _Link] = {}
         self._statuses: dict[str, PeerStatus] = {}
         self._statuses_at = float("-inf")
-        turns.on_head_change, turns.leaderless_s = table.changed.set, timing.leaderless_s
 
     def get_queue(self, entry: GroupEntry) -> tuple[GroupQueueEntry, ...] | None:
         """Return the current leader's order, or None if it has not sent one recently."""

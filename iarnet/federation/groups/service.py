@@ -55,7 +55,7 @@ class GroupService:
         shares_store: bool = False,
         timing: GroupTiming = GroupTiming(),
     ) -> None:
-        self.table = GroupTable(store.groups)
+        self.table = GroupTable(store.groups, dispatcher.turns.changed)  # either change wakes the exchange
         self._exchange = GroupExchange(self.table, dispatcher.turns, calls, host, timing)
         self._notify = notify
         self._store = store

@@ -21,10 +21,10 @@ class GroupTable:
         unannounced: The IDs of the groups whose workflow has to be told of a change.
     """
 
-    def __init__(self, repository: GroupRepository) -> None:
+    def __init__(self, repository: GroupRepository, changed: asyncio.Event) -> None:
         self.entries: dict[str, GroupEntry] = {}
         self.lock = asyncio.Lock()
-        self.changed = asyncio.Event()
+        self.changed = changed
         self.unannounced: set[str] = set()
         self._repository = repository
 

@@ -42,7 +42,7 @@ from tests.workflows.owner_node import until
 from workers.adapters.sharing import create_sharing_policy
 from workers.adapters.tasks import create_task_policy
 
-TIMING = GroupTiming(tick_s=0.05, heartbeat_s=0.5, election_delay_s=0.05, silence_s=60, leaderless_s=600)
+TIMING = GroupTiming(tick_s=0.05, heartbeat_s=0.5, election_delay_s=0.05, silence_s=60)
 TASK_BYTES = 256 * MIB
 
 
@@ -72,10 +72,10 @@ class Node:
         self.presumed_dead: set[str] = set()
         self._running = AsyncExitStack()
 
-    async def start(self, timing: GroupTiming = TIMING) -> None:
+    async def start(self, timing: GroupTiming = TIMING, leaderless_s: float = 600) -> None:
         """Start like a new process, with only the store."""
         policy = create_task_policy(TaskSettings(), node=self.name, owner=self.name, shares_store=False)
-        reservations = PeerReservations(self.member.calls)
+        policy, reservations = replace(policy, leaderless_s=leaderless_s), PeerReservations(self.member.calls)
         self.dispatcher = TaskDispatcher(self.store, _IdleWorkflows(), reservations, policy, now)
         self.groups = GroupService(self.store, self.dispatcher, self, self, self._reconcile, clock=now, timing=timing)
         await self.groups.table.load()
@@ -258,7 +258,7 @@ async def test_work_starts_although_a_live_leader_does_not_answer(add_node: AddN
     await lend_engine(bob, tasks=1)
     partition([ann], [bob], is_detected=False)
     await bob.stop()
-    await bob.start(replace(TIMING, leaderless_s=0.1))
+    await bob.start(leaderless_s=0.1)
     await bob.wait_for_task(await bob.submit(), lambda task: task.active_attempt)
     assert (bob.describe()[0], bob.groups.get("lab").is_ordered) == ("ann", False)
 

@@ -58,7 +58,7 @@ async def unexpected_domain_removal(host: str) -> None:
     raise AssertionError(f"unexpected removal of domain {host}")
 
 
-def unexpected_monitor(provider: Provider) -> ProviderMonitor:
+def unexpected_monitor(provider: Provider, _: object) -> ProviderMonitor:
     raise AssertionError(f"unexpected monitor for {provider}")
 
 

@@ -23,7 +23,7 @@ def clock() -> datetime:
     return datetime.now(UTC)
 
 
-def unexpected_monitor(provider: Provider) -> ProviderMonitor:
+def unexpected_monitor(provider: Provider, _: object) -> ProviderMonitor:
     raise AssertionError(f"unexpected monitor for {provider.info.id}")
 
 

@@ -40,7 +40,9 @@ class SignalRecorder:
 
 @pytest.fixture
 async def monitors(store: SqlStore) -> AsyncIterator[ProviderMonitorRegistry]:
-    registry = ProviderMonitorRegistry(lambda p: ProviderMonitor(p, store, "here", clock, NoopGateway()))
+    registry = ProviderMonitorRegistry(
+        lambda p, usage: ProviderMonitor(p, store, "here", clock, NoopGateway(), sum_machine_usage=usage)
+    )
     yield registry
     await registry.aclose()
 

@@ -94,7 +94,7 @@ class SupervisorHarness:
     def ids(self) -> list[str]:
         return [provider.info.id for provider in self.providers.all()]
 
-    def _monitor(self, provider: Provider) -> ProviderMonitor:
+    def _monitor(self, provider: Provider, _: object) -> ProviderMonitor:
         self.watched.append(provider.info.id)
         return ProviderMonitor(provider, self.store, "here", clock, NoopGateway())
 

@@ -41,7 +41,7 @@ def dispatch(turns: GroupTurns, *queued: Task) -> dict[str, str]:
 
 
 def test_only_the_submission_with_the_turn_starts_and_only_on_a_member() -> None:
-    turns, first, twin = GroupTurns(lambda: None), build_task("first", 0), build_task("twin", 0)
+    turns, first, twin = GroupTurns(lambda: None, 30), build_task("first", 0), build_task("twin", 0)
     queued = (first, twin, build_task("later", 1), build_task("free", 2, group=None, providers=["a-outside"]))
     assert dispatch(turns, *queued) == {"first": WAITS, "twin": WAITS, "later": WAITS, "free": "a-outside"}
 
@@ -52,13 +52,12 @@ def test_only_the_submission_with_the_turn_starts_and_only_on_a_member() -> None
 
 
 def test_work_starts_in_the_nodes_own_order_without_a_leader() -> None:
-    turns = GroupTurns(lambda: None)
-    turns.leaderless_s = -1
+    turns = GroupTurns(lambda: None, leaderless_s=-1)
     assert dispatch(turns, build_task("first", 0), build_task("later", 1)) == {"first": "member", "later": "member"}
 
 
 def test_work_that_no_active_member_could_run_does_not_block_the_group() -> None:
-    turns, queued = GroupTurns(lambda: None), (build_task("stuck", 0, providers=["down"]), build_task("next", 1))
+    turns, queued = GroupTurns(lambda: None, 30), (build_task("stuck", 0, providers=["down"]), build_task("next", 1))
     turns.offer(queued, PROVIDERS)
     assert (turns.heads["lab"].task_id, turns.heads["lab"].waiting) == ("next", 1)
     assert dispatch(turns, *queued)["stuck"].startswith("Waiting for capacity")
