@@ -259,6 +259,7 @@ async def test_work_starts_although_a_live_leader_does_not_answer(add_node: AddN
     partition([ann], [bob], is_detected=False)
     await bob.stop()
     await bob.start(leaderless_s=0.1)
+    del bob.member.methods.calls[UPDATE_GROUP]  # an update from before the partition may still be in transit
     await bob.wait_for_task(await bob.submit(), lambda task: task.active_attempt)
     assert (bob.describe()[0], bob.groups.get("lab").is_ordered) == ("ann", False)
 
