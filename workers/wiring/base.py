@@ -1,4 +1,4 @@
-"""What a domain adds to a node."""
+"""The result of a wiring function, and the stages of startup."""
 
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import AsyncExitStack

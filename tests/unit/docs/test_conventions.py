@@ -11,7 +11,16 @@ import pytest
 
 ROOT = Path(__file__).parents[3]
 PACKAGES = ("iarnet", "workflows", "activities", "workers", "api")
-STANDARD_PARTICIPLES = {"planning", "logging", "tracing", "versioning", "fencing", "hashing", "monitoring"}
+STANDARD_PARTICIPLES = {
+    "planning",
+    "scheduling",
+    "logging",
+    "tracing",
+    "versioning",
+    "fencing",
+    "hashing",
+    "monitoring",
+}
 STANDARD_PARTICIPLES |= {"accounting", "autoscaling", "metering", "seed", "sharing"}
 VAGUE_MODULES = {"utils", "helpers", "common", "manager", "misc"}
 VAGUE_SUMMARY = re.compile(r"(Return )?([Ww]hat|[Ww]ho|[Ww]hoever|[Ww]hatever|[Tt]hose)\b|(Of|None|Raises) ")
