@@ -2,6 +2,7 @@
 
 from temporalio import activity
 
+from activities.change_starter import check_automatic_change
 from activities.heartbeat import auto_heartbeat
 from iarnet.data.bindings.commands import copy_data, require_server, set_password
 from iarnet.data.bindings.connections import name_password_secret
@@ -138,6 +139,12 @@ class BindingActivities:
             return None
         names = await list_outdated_components(self._store, self._secrets, query.app, query.resource)
         if not names:
+            return None
+        try:
+            # A resource that is newer than the node's backup may have another password than the stored one.
+            for name in (query.resource, query.app) if query.initiator == "system" else ():
+                await check_automatic_change(self._store, self._providers, name, self._clock)
+        except Conflict:
             return None
         revision = (await self._store.apps.get(query.app)).revision
         return ChangeRequest(app=query.app, cause="restart", fetch=False, revision=revision, restart=names)

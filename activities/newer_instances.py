@@ -5,7 +5,7 @@ from collections.abc import Iterable
 from contextlib import suppress
 from datetime import datetime
 
-from iarnet.errors import ProviderError, StaleEpoch
+from iarnet.errors import ConfirmationRequired, NotFound, ProviderError, StaleEpoch
 from iarnet.models.app import AppEvent
 from iarnet.models.deployment import Deployment
 from iarnet.models.instance import Instance
@@ -67,15 +67,24 @@ async def check_volume_locations(
     return [record for record in records if record not in mounted]
 
 
-async def report_unconfirmed_volume(store: Store, providers: Providers, name: str, clock: Clock) -> bool:
-    """Return whether the running revision needs an unconfirmed volume. If so, mark the application as degraded."""
+async def require_confirmed_volumes(store: Store, providers: Providers, name: str, clock: Clock) -> None:
+    """Report and raise `VolumeUnavailable` if the running revision needs an unconfirmed volume."""
     if not (records := await check_volume_locations(store, providers, name)):
-        return False
+        return
     revision = await store.revisions.get(name, (await store.apps.get(name)).revision)
     if record := find_needed_volume(records, revision.components if revision else ()):
         error = build_unconfirmed_volume_error(record)
         await _report_once(store, name, "volume.unconfirmed", f"{error.message} {error.hint}", clock)
-    return record is not None
+        raise error
+
+
+async def require_known_instances(store: Store, providers: Providers, name: str, clock: Clock) -> None:
+    """Report and raise `ConfirmationRequired` if an application `is_newer_than_store`."""
+    if await is_newer_than_store(store, providers, name):
+        with suppress(NotFound):  # a resource gets its application with its first deployment
+            await report_newer_app(store, name, clock)
+        hint = f"Check its commit, settings and volumes, and run `iarnet deploy {name}`."
+        raise ConfirmationRequired(f"{name} has changed since the node's backup.", where=name, hint=hint)
 
 
 async def report_newer_app(store: Store, name: str, clock: Clock) -> None:

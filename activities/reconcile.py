@@ -22,6 +22,7 @@ from activities.options import SHARED_TASK_QUEUE
 from iarnet.errors import IarnetError, NotFound, StaleEpoch
 from iarnet.models.access import ACTOR_MEMO_KEY, SYSTEM_ACTOR
 from iarnet.models.app import App, AppEvent
+from iarnet.models.change_lock import change_workflow_id
 from iarnet.models.instance import Instance
 from iarnet.models.plan import ChangeCause
 from iarnet.models.reconciliation import (
@@ -250,7 +251,7 @@ class ReconcileActivities:
         return {app.name: app for app in await self._store.apps.list()}
 
     async def _is_abandoned(self, app: App) -> bool:
-        return app.status in CHANGING_STATUSES and not await self._is_open(f"change.{app.name}")
+        return app.status in CHANGING_STATUSES and not await self._is_open(change_workflow_id(app.name))
 
     async def _is_expected_to_exit(self, instance: Instance) -> bool:
         spec = await self._store.instances.get_spec(instance.name)

@@ -7,19 +7,17 @@ from typing import Any, Protocol
 from temporalio import activity
 from temporalio.client import Client, WorkflowQueryFailedError
 from temporalio.common import WorkflowIDConflictPolicy, WorkflowIDReusePolicy
-from temporalio.exceptions import WorkflowAlreadyStartedError
 from temporalio.service import RPCError, RPCStatusCode
 
+from activities.change_starter import ChangeStarter
 from activities.heartbeat import auto_heartbeat
-from activities.newer_instances import is_newer_than_store, report_newer_app, report_unconfirmed_volume
 from activities.open_runs import is_run_open
-from activities.options import SHARED_TASK_QUEUE, WORKFLOW_TASK_TIMEOUT
+from activities.options import SHARED_TASK_QUEUE
 from activities.reconcile import start_reconciliation
-from iarnet.data.backups.fence import list_incomplete
-from iarnet.errors import NotFound, ProviderError
-from iarnet.models.access import ACTOR_MEMO_KEY, SYSTEM_ACTOR
+from iarnet.errors import NotFound
 from iarnet.models.activity_io import FollowProviderInput, ProviderEventBatch, RestartInput
-from iarnet.models.app import App, AppEvent
+from iarnet.models.app import AppEvent
+from iarnet.models.change_lock import change_workflow_id
 from iarnet.models.watch_state import AutoRestartHold, HealthWatchState
 from iarnet.models.workflow_io import ChangeRequest
 from iarnet.monitoring.waiting_components import load_waiting_components
@@ -54,6 +52,7 @@ class WatchActivities:
         self._monitors = monitors
         self._client = client
         self._clock = clock
+        self.changes = ChangeStarter(client, store, providers, clock)
 
     @activity.defn
     async def follow_provider(self, request: FollowProviderInput) -> None:
@@ -104,69 +103,24 @@ class WatchActivities:
 
     @activity.defn
     async def start_change(self, request: ChangeRequest) -> bool:
-        """Start a change workflow. Return False if another change is running, so the caller retries later.
-
-        If an interrupted change was stopping or deleting the application, it is stopped regardless of the request.
-        An application that is not meant to run is never started: the request may come from a watch that was reset.
-        """
-        app = await self._store.apps.get(request.app)
-        if app.status in ("idle", "importing", "stopped") and request.cause != "stop":
+        """Start an automatic change, at most once per activity. Returns as `ChangeStarter.converge`."""
+        if not activity.in_activity():
+            return await self.changes.converge(request)
+        info = activity.info()
+        requester = f"{info.workflow_run_id}/{info.activity_id}"
+        if info.attempt > 1 and await self.changes.has_started_latest(request.app, requester):
             return True
-        is_stopping = request.cause == "stop" or app.status in ("stopping", "deleting")
-        if not is_stopping and await report_unconfirmed_volume(self._store, self._providers, app.name, self._clock):
-            return True
-        try:
-            if await is_newer_than_store(self._store, self._providers, app.name):
-                await report_newer_app(self._store, app.name, self._clock)
-                return True
-        except ProviderError:  # it will respond, or be marked as unreachable
-            return False
-        last_attempted = [revision.number for revision in await self._store.revisions.list(app.name, limit=1)]
-        request = _match_last_intent(request, app, next(iter(last_attempted), None))
-        if request.cause != "stop" and await list_incomplete(self._store, app.name):
-            return False  # it would be refused, and only a restore ends that
-        request = request.model_copy(update={"may_add_capabilities": False})
-        requester = _requester_id()
-        if requester and activity.info().attempt > 1 and await self._has_started_latest(requester, request.app):
-            return True
-        try:
-            await self._client.start_workflow(
-                "StopApp" if request.cause == "stop" else "DeployApp",
-                request,
-                id=f"change.{request.app}",
-                task_queue=SHARED_TASK_QUEUE,
-                id_conflict_policy=WorkflowIDConflictPolicy.FAIL,
-                id_reuse_policy=WorkflowIDReusePolicy.ALLOW_DUPLICATE,
-                static_summary=f"{request.cause} {request.app}",
-                task_timeout=WORKFLOW_TASK_TIMEOUT,
-                memo={"asker": requester, ACTOR_MEMO_KEY: SYSTEM_ACTOR},
-            )
-        except WorkflowAlreadyStartedError:
-            return False
-        if app.status == "deleting":
-            message = f"deletion was interrupted; stopping the application (run `iarnet delete {app.name}` to finish)"
-            await self._add_event(app.name, "", "", "deletion.lost", message)
-        return True
-
-    async def _has_started_latest(self, requester: str, app: str) -> bool:
-        """Check whether an earlier attempt of this activity started the latest change and then crashed."""
-        try:
-            newest = await self._client.get_workflow_handle(f"change.{app}").describe()
-        except RPCError as error:
-            if error.status == RPCStatusCode.NOT_FOUND:
-                return False
-            raise
-        return bool(await newest.memo_value("asker", "") == requester)
+        return await self.changes.converge(request, requester=requester)
 
     @activity.defn
     async def is_change_running(self, app: str, run_id: str) -> bool:
         """Return whether the given run of the application's change workflow is still running."""
-        return await is_run_open(self._client, f"change.{app}", run_id)
+        return await is_run_open(self._client, change_workflow_id(app), run_id)
 
     @activity.defn
     async def is_instance_held(self, app: str, run_id: str, instance: str) -> bool:
         """Return whether the given deployment run is starting or removing the instance, or does not respond."""
-        run = self._client.get_workflow_handle(f"change.{app}", run_id=run_id)
+        run = self._client.get_workflow_handle(change_workflow_id(app), run_id=run_id)
         try:
             return instance in await run.query("held_instances", rpc_timeout=_QUERY_TIMEOUT)
         except (RPCError, WorkflowQueryFailedError) as error:
@@ -236,24 +190,3 @@ class WatchActivities:
         await self._store.events.add(
             AppEvent(time=self._clock(), app=app, component=component, instance=instance, kind=kind, message=message)
         )
-
-
-def _match_last_intent(request: ChangeRequest, app: App, last_attempted: int | None) -> ChangeRequest:
-    """Adjust an automatic change to the user's last intent.
-
-    Healing and recovery restore the deployed revision, never undeployed commits or overrides. `last_attempted` is
-    used if no revision ever started.
-    """
-    if app.status in ("stopping", "deleting"):
-        return request.model_copy(update={"cause": "stop"})
-    if request.cause in ("heal", "recover"):
-        return request.model_copy(update={"revision": app.revision or last_attempted})
-    return request
-
-
-def _requester_id() -> str:
-    """Return an ID for the current activity that is stable across retries, or "" outside an activity."""
-    if not activity.in_activity():
-        return ""
-    info = activity.info()
-    return f"{info.workflow_run_id}/{info.activity_id}"

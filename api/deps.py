@@ -6,6 +6,7 @@ from typing import Annotated
 from fastapi import Depends, Request
 from starlette.requests import HTTPConnection
 
+from activities.change_starter import ChangeStarter
 from api.context import ApiContext
 from api.permissions import PrincipalDep
 from api.runs.starter import WorkflowStarter
@@ -36,7 +37,9 @@ async def get_workflow_starter(
     """Return a workflow starter that acts for the request's principal."""
     return WorkflowStarter(
         client=context.temporal,
-        deployments=context.store.deployments,
+        changes=ChangeStarter(
+            context.temporal, context.store, context.providers, context.clock, context.task_queue, context.node
+        ),
         task_queue=context.task_queue,
         node=context.node,
         ui=ui,

@@ -9,6 +9,7 @@ from activities.errors import failure_to_application_error
 from activities.options import LOCAL_ACTIVITY_OPTIONS
 from iarnet.errors import Cancelled
 from iarnet.models.backup import BackupPlan, BackupRequest, BackupResult, BeginBackupInput
+from iarnet.models.change_lock import change_workflow_id
 from iarnet.models.deployment import DeploymentFailure
 from workflows.change.data_steps import DataSteps, capture_failure
 from workflows.runtime.actor import get_run_actor
@@ -29,7 +30,7 @@ class BackupApp:
     @workflow.run
     async def run(self, request: BackupRequest) -> BackupResult:
         """Store every part, and record the result."""
-        require_workflow_id(f"change.{request.app}")
+        require_workflow_id(change_workflow_id(request.app))
         set_search_attributes(app=request.app)
         plan = await shield_from_cancel(self._begin(request))
         failure = await capture_failure(self._steps.save_parts(plan))

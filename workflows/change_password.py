@@ -5,6 +5,7 @@ from temporalio import workflow
 from activities.bindings import BindingActivities
 from activities.node_selection import NodeSelectionActivities
 from activities.options import LOCAL_ACTIVITY_OPTIONS, SWITCH_PASSWORD_OPTIONS, node_task_queue
+from iarnet.models.change_lock import change_workflow_id
 from iarnet.models.deployment import DeploymentProgress
 from iarnet.models.resource_binding import RotateRequest
 from iarnet.models.resource_type import RESOURCE_COMPONENT
@@ -30,7 +31,7 @@ class ChangePassword:
     async def run(self, request: RotateRequest) -> ChangeResult:
         """Store the next password, switch to it, and restart the server."""
         name = request.resource
-        require_workflow_id(f"change.{name}")
+        require_workflow_id(change_workflow_id(name))
         set_search_attributes(app=name)
         await workflow.execute_local_activity_method(
             BindingActivities.generate_password, name, **LOCAL_ACTIVITY_OPTIONS

@@ -5,6 +5,7 @@ from temporalio import workflow
 from activities.bindings import BindingActivities
 from activities.node_selection import NodeSelectionActivities
 from activities.options import COPY_DATA_OPTIONS, LOCAL_ACTIVITY_OPTIONS, node_task_queue
+from iarnet.models.change_lock import change_workflow_id
 from iarnet.models.resource_binding import CopyRequest, CopyResult
 from workflows.runtime.activity_calls import execute_on_node
 from workflows.runtime.search_attributes import set_search_attributes
@@ -18,7 +19,7 @@ class CopyData:
     @workflow.run
     async def run(self, request: CopyRequest) -> CopyResult:
         """Copy the data."""
-        require_workflow_id(f"change.{request.resource}")
+        require_workflow_id(change_workflow_id(request.resource))
         set_search_attributes(app=request.resource)
         node = await workflow.execute_local_activity_method(
             NodeSelectionActivities.select_node, request.resource, **LOCAL_ACTIVITY_OPTIONS

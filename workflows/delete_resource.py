@@ -8,6 +8,7 @@ from temporalio import workflow
 
 from activities.options import FINISH_CHANGE_OPTIONS, LOCAL_ACTIVITY_OPTIONS, PLUGIN_OPTIONS
 from activities.resources import ResourceActivities
+from iarnet.models.change_lock import change_workflow_id
 from iarnet.models.deployment import DeploymentProgress
 from iarnet.models.resource_changes import DeleteResourceRequest, ResourceDeletion, ResourceResult
 from iarnet.models.workflow_io import ChangeRequest
@@ -30,7 +31,7 @@ class DeleteResource:
     @workflow.run
     async def run(self, request: DeleteResourceRequest) -> ResourceResult:
         """Delete the resource. After a failure or a cancellation, it can be used again."""
-        require_workflow_id(f"change.{request.resource}")
+        require_workflow_id(change_workflow_id(request.resource))
         deletion = await shield_from_cancel(self._begin())
         try:
             raise_if_cancelled()

@@ -4,6 +4,7 @@ from temporalio import workflow
 
 from activities.options import FINISH_CHANGE_OPTIONS, LOCAL_ACTIVITY_OPTIONS, PLUGIN_OPTIONS
 from activities.resources import ResourceActivities
+from iarnet.models.change_lock import change_workflow_id
 from iarnet.models.deployment import DeploymentProgress
 from iarnet.models.resource_changes import DeployResourceRequest, ResourceDeployment, ResourceResult
 from workflows.change.saga import ChangeSaga
@@ -24,7 +25,7 @@ class DeployResource:
     @workflow.run
     async def run(self, request: DeployResourceRequest) -> ResourceResult:
         """Deploy the resource's application, or call its plugin."""
-        require_workflow_id(f"change.{request.resource}")
+        require_workflow_id(change_workflow_id(request.resource))
         plan = await workflow.execute_local_activity_method(
             ResourceActivities.plan_resource, request, **LOCAL_ACTIVITY_OPTIONS
         )

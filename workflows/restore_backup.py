@@ -19,6 +19,7 @@ from iarnet.models.backup import (
     StagedVolume,
     StageUnitInput,
 )
+from iarnet.models.change_lock import change_workflow_id
 from iarnet.models.deployment import DeploymentFailure
 from workflows.change.data_steps import DataSteps, capture_failure
 from workflows.change.saga import ChangeSaga
@@ -50,7 +51,7 @@ class RestoreBackup:
     @workflow.run
     async def run(self, request: RestoreRequest) -> RestoreResult:
         """Verify the backup, and unless that is all, restore it."""
-        require_workflow_id(f"change.{request.app}")
+        require_workflow_id(change_workflow_id(request.app))
         set_search_attributes(app=request.app)
         plan = await shield_from_cancel(self._begin())
         failure = await capture_failure(self._prepare(plan))

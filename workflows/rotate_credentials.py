@@ -61,7 +61,9 @@ class RotateCredentials:
 
     async def _restart(self, app: str) -> ChangeResult | None:
         async def plan() -> ChangeRequest | None:
-            query = RestartQuery(app=app, resource=self._request.resource)
+            query = RestartQuery(
+                app=app, resource=self._request.resource, initiator="system" if self._request.resume else "user"
+            )
             return await workflow.execute_local_activity_method(
                 BindingActivities.plan_password_restart, query, **LOCAL_ACTIVITY_OPTIONS
             )

@@ -13,6 +13,7 @@ from iarnet.models.access import ACTOR_MEMO_KEY, SYSTEM_ACTOR
 from iarnet.models.app import AppEvent
 from iarnet.models.backup import BACKUP_WORKFLOW, BackupRequest
 from iarnet.models.backup_schedule import ScheduledBackupRequest
+from iarnet.models.change_lock import change_workflow_id
 from iarnet.models.deployment import DeploymentFailure
 from workflows.runtime.cancellation import raise_if_cancelled
 from workflows.runtime.search_attributes import set_search_attributes
@@ -52,7 +53,7 @@ class ScheduledBackup:
                 await workflow.execute_child_workflow(
                     BACKUP_WORKFLOW,
                     request,
-                    id=f"change.{request.app}",
+                    id=change_workflow_id(request.app),
                     memo={ACTOR_MEMO_KEY: SYSTEM_ACTOR},
                     task_timeout=WORKFLOW_TASK_TIMEOUT,
                     parent_close_policy=workflow.ParentClosePolicy.ABANDON,

@@ -8,6 +8,7 @@ from activities.errors import failure_to_application_error, to_deployment_failur
 from activities.options import FINISH_CHANGE_OPTIONS, LOCAL_ACTIVITY_OPTIONS
 from activities.resources import ResourceActivities
 from iarnet.models.backup import BackupRequest, RestoreRequest
+from iarnet.models.change_lock import change_workflow_id
 from iarnet.models.deployment import Deployment, DeploymentFailure, DeploymentProgress, DeploymentStatus
 from iarnet.models.managed_resource import ManagedResource
 from iarnet.models.plan import Plan
@@ -39,7 +40,7 @@ class UpgradeResource:
     @workflow.run
     async def run(self, request: DeployResourceRequest) -> ResourceResult:
         """Upgrade the resource, or complete an interrupted upgrade. Its clients stay out until its data is whole."""
-        require_workflow_id(f"change.{self._name}")
+        require_workflow_id(change_workflow_id(self._name))
         set_search_attributes(app=self._name)
         plan = await workflow.execute_local_activity_method(
             ResourceActivities.plan_resource_upgrade, request, **LOCAL_ACTIVITY_OPTIONS

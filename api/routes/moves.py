@@ -15,6 +15,7 @@ from api.validation.reference_checks import require_no_rollout
 from iarnet.data.volumes.moves import load_move_state
 from iarnet.errors import ChangeInProgress, Conflict, NotFound, PrerequisiteMissing, ProviderError, VolumeUnavailable
 from iarnet.models.base import AppName, Value
+from iarnet.models.change_lock import change_workflow_id
 from iarnet.models.move import Move, MoveId, MovePlan, MoveRequest, build_unknown_move_error, derive_move_id
 from iarnet.models.reconciliation import ProviderDriftReport, ReconcileRequest
 from iarnet.planning.drift import CHANGING_STATUSES
@@ -129,7 +130,9 @@ async def cancel_move(app: AppName, move_id: MoveId, context: ContextDep) -> Mov
         state = f"has switched to {move.plan.target}" if move.status == "running" else "has ended"
         hint = "To return to the source, confirm the move when it has ended, and move the components back."
         raise Conflict(f"Move {move.id} {state}.", where=move.id, hint=hint)
-    await context.temporal.get_workflow_handle(f"change.{app}", run_id=move.run_id).cancel(rpc_timeout=RPC_TIMEOUT)
+    await context.temporal.get_workflow_handle(change_workflow_id(app), run_id=move.run_id).cancel(
+        rpc_timeout=RPC_TIMEOUT
+    )
     return move
 
 

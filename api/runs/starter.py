@@ -1,6 +1,5 @@
 """Starts and cancels workflows. They are referenced by type name, so any worker may run them."""
 
-import asyncio
 import secrets
 from collections.abc import AsyncIterator
 from dataclasses import dataclass
@@ -11,22 +10,20 @@ from urllib.parse import quote
 from pydantic import ConfigDict, JsonValue
 from temporalio.client import (
     Client,
-    WorkflowFailureError,
 )
 from temporalio.common import (
-    SearchAttributeKey,
-    SearchAttributePair,
-    TypedSearchAttributes,
     WorkflowIDConflictPolicy,
     WorkflowIDReusePolicy,
 )
 from temporalio.exceptions import WorkflowAlreadyStartedError
 
+from activities.change_starter import ChangeStarter, build_search_attributes
 from activities.open_runs import find_open_run
 from activities.options import WORKFLOW_TASK_TIMEOUT
 from iarnet.errors import ChangeInProgress, Conflict
 from iarnet.models.access import ACTOR_MEMO_KEY, Principal, Resource
 from iarnet.models.backup_target import OpenTargetRequest
+from iarnet.models.change_lock import change_workflow_id
 from iarnet.models.control import AdoptRequest
 from iarnet.models.move import MOVE_WORKFLOW, MoveRequest
 from iarnet.models.reconciliation import ReconcileRequest
@@ -38,14 +35,9 @@ from iarnet.models.workflow_io import (
     StartedWorkflow,
 )
 from iarnet.runtime import fault_injection
-from iarnet.store.interfaces.deployments import DeploymentRepository
 from iarnet.store.interfaces.projects import ProjectRepository
 
-_APP_ATTRIBUTE = SearchAttributeKey.for_keyword("IarnetApp")
-_CAUSE_ATTRIBUTE = SearchAttributeKey.for_keyword("IarnetCause")
-_NODE_ATTRIBUTE = SearchAttributeKey.for_keyword("IarnetNode")
 RPC_TIMEOUT = timedelta(seconds=10)
-_CLOSE_TIMEOUT_S = 5.0
 
 
 RUN_EXAMPLE: dict[str, JsonValue] = {
@@ -72,7 +64,7 @@ class WorkflowStarter:
     """Starts the workflows behind the API's routes on behalf of `actor`, the request's principal."""
 
     client: Client
-    deployments: DeploymentRepository
+    changes: ChangeStarter
     task_queue: str
     node: str
     ui: str
@@ -115,36 +107,20 @@ class WorkflowStarter:
 
     async def start_locked(self, kind: str, request: Any, app: str, cause: str) -> RunAccepted:
         """Start a workflow that holds an application's lock. Raises `ChangeInProgress`."""
-        while True:
-            try:
-                return await self._start(kind, request, f"change.{app}", app, cause, f"{cause} {app}")
-            except WorkflowAlreadyStartedError as error:
-                if not await self._wait_until_closed(app, error):
-                    raise self._in_progress_error(app, error) from None
+        try:
+            run_id = await self.changes.start(kind, request, app=app, cause=cause, initiator="user", actor=self.actor)
+        except ChangeInProgress as error:
+            holder = self._accepted(*error.where.split("/"))
+            error.hint = f"Wait for it ({holder.url or holder.follow}), or cancel it with `iarnet cancel {app}`."
+            raise
+        fault_injection.crash_if_fault_armed("run.started")
+        return self._accepted(change_workflow_id(app), run_id)
 
     async def _with_permissions(self, request: ChangeRequest) -> ChangeRequest:
         """Add what planning must know about the caller. A stored request that is repeated does not keep its own."""
         project = await self.projects.find_project(Resource(kind="app", name=request.app))
         may_add = self.principal.is_allowed("app.add_capabilities", project)
         return request.model_copy(update={"may_add_capabilities": may_add})
-
-    async def _wait_until_closed(self, app: str, error: WorkflowAlreadyStartedError) -> bool:
-        """Wait for a run whose deployment is recorded as finished, and return whether it closed.
-
-        A client that has seen a deployment finish may start the next one just before the run closes.
-        """
-        newest = await self.deployments.list(app, limit=1)
-        if not newest or newest[0].run_id != error.run_id or newest[0].status == "running":
-            return False
-        run = self.client.get_workflow_handle(error.workflow_id, run_id=error.run_id)
-        try:
-            async with asyncio.timeout(_CLOSE_TIMEOUT_S):
-                await run.result()
-        except WorkflowFailureError:
-            return True
-        except TimeoutError:
-            return False
-        return True
 
     async def start_exclusive(self, kind: str, request: Any, workflow_id: str) -> RunAccepted:
         """Start a workflow whose ID has the form `VERB.APP`. Raises `ChangeInProgress` if that ID is in use."""
@@ -209,9 +185,9 @@ class WorkflowStarter:
         )
 
     async def _list_cancellable_ids(self, app: str) -> AsyncIterator[str]:
-        yield f"change.{app}"
+        yield change_workflow_id(app)
         # The ID of an import ends with its ref, which is stored only once the import has succeeded.
-        query = f"WorkflowType = 'ImportApp' AND ExecutionStatus = 'Running' AND {_APP_ATTRIBUTE.name} = '{app}'"
+        query = f"WorkflowType = 'ImportApp' AND ExecutionStatus = 'Running' AND IarnetApp = '{app}'"
         async for run in self.client.list_workflows(query, rpc_timeout=RPC_TIMEOUT):
             yield run.id
 
@@ -237,7 +213,7 @@ class WorkflowStarter:
             task_queue=self.task_queue,
             id_conflict_policy=WorkflowIDConflictPolicy.FAIL,
             id_reuse_policy=WorkflowIDReusePolicy.ALLOW_DUPLICATE,
-            search_attributes=self._attributes(app, cause),
+            search_attributes=build_search_attributes(app, cause, self.node),
             static_summary=summary,
             memo={ACTOR_MEMO_KEY: self.actor},
             task_timeout=WORKFLOW_TASK_TIMEOUT,
@@ -246,18 +222,6 @@ class WorkflowStarter:
         )
         fault_injection.crash_if_fault_armed("run.started")
         return self._accepted(handle.id, handle.result_run_id or "")
-
-    def _attributes(self, app: str, cause: str) -> TypedSearchAttributes:
-        pairs = [(_APP_ATTRIBUTE, app), (_CAUSE_ATTRIBUTE, cause), (_NODE_ATTRIBUTE, self.node)]
-        return TypedSearchAttributes([SearchAttributePair(key, value) for key, value in pairs])
-
-    def _in_progress_error(self, app: str, error: WorkflowAlreadyStartedError) -> ChangeInProgress:
-        run = self._accepted(error.workflow_id, error.run_id or "")
-        return ChangeInProgress(
-            f"Another change to {app!r} is in progress.",
-            where=f"{run.workflow_id}/{run.run_id}",
-            hint=f"Wait for it ({run.url or run.follow}), or cancel it with `iarnet cancel {app}`.",
-        )
 
 
 def import_workflow_id(app: str, ref: str) -> str:

@@ -6,6 +6,7 @@ from pydantic import Field, StringConstraints, model_validator
 
 from iarnet.errors import Conflict, NotFound
 from iarnet.models.base import AppName, ComponentName, StrictBoolean, Timestamp, Value, WorkflowRequest
+from iarnet.models.change_lock import Initiator
 from iarnet.models.component import EnvVar, SharedMount
 from iarnet.models.container import ContainerPath
 
@@ -161,6 +162,7 @@ class RestartQuery(Value):
 
     app: AppName
     resource: AppName
+    initiator: Initiator = "user"
 
 
 class RotationResult(Value):

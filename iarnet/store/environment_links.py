@@ -1,11 +1,11 @@
 """Statements on the links of environments, which run in the transactions that change their applications."""
 
-from datetime import datetime
+from datetime import datetime, timedelta
 
 from sqlalchemy import Connection, select, update
 
 from iarnet.models.app import AppOverrides
-from iarnet.models.environment import Environment
+from iarnet.models.environment import MAX_PREVIEW_TTL_S, Environment
 from iarnet.planning.inheritance import inherit_overrides
 from iarnet.store.statements import delete_rows, select_rows, upsert_row
 from iarnet.store.tables import apps, environments
@@ -56,6 +56,16 @@ def detach_environments(connection: Connection, app: str, now: datetime) -> None
             delete_rows(connection, environments, app=each.app)
             kept = _read_overrides(connection, each.app).model_copy(update={"inherited": ()})
             _write_overrides(connection, each.app, kept)
+
+
+def renew_restored_previews(connection: Connection, now: datetime) -> None:
+    """Give every preview the longest TTL, which outlasts any extension or new preview that the backup lacks."""
+    renewal = {"expires_at": now + timedelta(seconds=MAX_PREVIEW_TTL_S), "is_deleting": False}
+    for each in list_environments(connection):
+        if each.preview:
+            write_environment(
+                connection, each.model_copy(update={"preview": each.preview.model_copy(update=renewal)})
+            )
 
 
 def _read_overrides(connection: Connection, app: str) -> AppOverrides:

@@ -29,6 +29,7 @@ from iarnet.errors import Conflict, InvalidConfig
 from iarnet.store.alembic_runner import MIGRATIONS_DIR, run_migrations
 from iarnet.store.columns import UtcDateTime
 from iarnet.store.database import format_database_url, translate_database_errors
+from iarnet.store.environment_links import renew_restored_previews
 from iarnet.store.schema_upgrade import read_schema_revision, upgrade_schema
 from iarnet.store.tables import apps, change_log, installation, metadata, volumes
 
@@ -82,6 +83,7 @@ def load_snapshot(connection: Connection, file: Path, *, taken_at: datetime, now
     skipped = _EPOCH_MARGIN + max(0, int((now - taken_at).total_seconds()))
     connection.execute(update(apps).values(epoch=apps.c.epoch + skipped))
     connection.execute(update(volumes).values(is_unconfirmed=True))
+    renew_restored_previews(connection, now)
     connection.execute(update(installation).values(restored_at=now))
 
 

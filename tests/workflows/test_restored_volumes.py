@@ -2,13 +2,17 @@
 
 from functools import partial
 from pathlib import Path
+from unittest.mock import AsyncMock
 
 import pytest
 from temporalio.client import Client
 
+from activities.bindings import BindingActivities
 from activities.newer_instances import is_newer_than_store
 from activities.options import SHARED_TASK_QUEUE
-from iarnet.errors import VolumeUnavailable
+from iarnet.data.resources.catalog import ResourceCatalog
+from iarnet.errors import ConfirmationRequired, VolumeUnavailable
+from iarnet.models.resource_binding import RestartQuery
 from iarnet.models.volume import VolumeRecord
 from iarnet.models.volume_helper import HelperVolume, VolumeHelper
 from iarnet.models.workflow_io import ChangeRequest
@@ -80,3 +84,28 @@ async def test_instance_that_mounts_a_volume_confirms_it_for_good(client: Client
         assert harness.locate("db") == ["near"]
         await harness.end_watches(APP)
     await harness.store.aclose()
+
+
+async def test_only_a_user_changes_an_application_that_is_newer(
+    client: Client, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async with run_move_harness(client, tmp_path) as harness:
+        await back_up(harness, tmp_path)
+        assert await wait_for_error(await harness.deploy(APP, 2)) is None
+    await restore(harness, tmp_path)
+    store, changes = harness.store, harness.watch_activities().changes
+    for cause in ("deploy", "stop", "delete"):
+        with pytest.raises(ConfirmationRequired):
+            await changes.submit(ChangeRequest(app=APP, cause=cause), initiator="system", on_conflict="preempt")
+    assert [event.kind for event in await store.events.list(APP)].count("app.newer-than-store") == 1
+
+    monkeypatch.setattr("activities.bindings.list_outdated_components", AsyncMock(return_value=("web",)))
+    plan = BindingActivities(
+        store, harness.secrets, harness.providers, ResourceCatalog(), clock
+    ).plan_password_restart
+    assert await plan(RestartQuery(app=APP, resource="main", initiator="system")) is None
+    assert await plan(RestartQuery(app=APP, resource="main", initiator="user"))
+
+    await changes.submit(ChangeRequest(app=APP, revision=1), initiator="user")
+    await client.get_workflow_handle(f"change.{APP}").terminate()
+    await store.aclose()

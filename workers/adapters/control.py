@@ -13,6 +13,7 @@ from iarnet.federation.adoption.adoption import AdoptionService
 from iarnet.federation.adoption.context import ControlContext
 from iarnet.federation.adoption.exchange import RecordExchange
 from iarnet.models.app import AppEvent
+from iarnet.models.change_lock import change_workflow_id
 from iarnet.models.control import ControlClaim
 from iarnet.models.deployment import DeploymentFailure, DeploymentProgress
 from iarnet.models.sharing import Scope
@@ -84,7 +85,7 @@ class NodeControl:
 
     async def _end_workflows(self, app: str, reason: str) -> None:
         """Terminate the change and the health watch. A cancelled change would roll back."""
-        for workflow_id in (f"watch.{app}", f"change.{app}"):
+        for workflow_id in (f"watch.{app}", change_workflow_id(app)):
             try:
                 await self._client.get_workflow_handle(workflow_id).terminate(reason=reason)
             except RPCError as error:

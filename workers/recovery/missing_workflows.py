@@ -11,13 +11,14 @@ from temporalio.exceptions import WorkflowAlreadyStartedError
 from temporalio.service import RPCError, RPCStatusCode
 
 from activities.certificates import ensure_certificate_watch
+from activities.change_starter import ChangeStarter
 from activities.open_runs import is_run_open
 from activities.options import SHARED_TASK_QUEUE, WORKFLOW_TASK_TIMEOUT
 from activities.rollouts import wake_rollout_workflow
 from activities.watches import WatchActivities
 from api.runs.starter import import_workflow_id
 from iarnet.data.bindings.rotation import list_outdated_components
-from iarnet.errors import NotFound
+from iarnet.errors import Conflict, NotFound, ProviderError
 from iarnet.models.access import ACTOR_MEMO_KEY, SYSTEM_ACTOR
 from iarnet.models.app import App
 from iarnet.models.managed_resource import ManagedResource
@@ -120,10 +121,10 @@ async def start_missing_workflows(
 
     await asyncio.gather(*map(check_app, await store.apps.list()))
     for rollout in await store.rollouts.list_rollouts(only_open=True):
-        if f"rollout.{rollout.id}" not in running:
+        if f"rollout.{rollout.id}" not in running and await watch_activities.changes.may_change(rollout.app):
             await wake_rollout_workflow(client, rollout.app, rollout.id)
     for resource in await store.resources.list_resources():
-        await _check_resource(resource, client, store)
+        await _check_resource(resource, watch_activities.changes, store)
     domains = await store.domains.list()
     for domain in domains:
         if domain.certificate != "none":
@@ -171,25 +172,21 @@ async def _check_app(
         await _start_import(client, app)
     if app.status in _WATCHED_STATUSES and app.revision and f"watch.{app.name}" not in running:
         await watch_activities.ensure_watch(app.name)
-    if (is_paused or app.status in _CHANGING_STATUSES) and not await is_run_open(client, f"change.{app.name}"):
+    if (is_paused or app.status in _CHANGING_STATUSES) and not await watch_activities.changes.is_locked(app.name):
         log.warning("change workflow missing; starting recovery", app=app.name, status=app.status)
         await watch_activities.start_change(ChangeRequest(app=app.name, cause="recover", fetch=False))
 
 
-async def _check_resource(resource: ManagedResource, client: Client, store: Store) -> None:
+async def _check_resource(resource: ManagedResource, changes: ChangeStarter, store: Store) -> None:
     """Deploy a resource unless that has been attempted; a user must repeat a failed attempt."""
     if resource.kind not in ("template", "plugin") or resource.url or resource.health or resource.is_deleting:
         return
     if any(each.started_at >= resource.created_at for each in await store.deployments.list(resource.name, limit=1)):
         return
-    with suppress(WorkflowAlreadyStartedError):
-        await client.start_workflow(
-            "DeployResource",
-            DeployResourceRequest(resource=resource.name),
-            id=f"change.{resource.name}",
-            task_queue=SHARED_TASK_QUEUE,
-            memo={ACTOR_MEMO_KEY: resource.actor},
-            static_summary=f"deploy {resource.name}",
+    request = DeployResourceRequest(resource=resource.name)
+    with suppress(Conflict, ProviderError):
+        await changes.start(
+            "DeployResource", request, app=resource.name, cause="deploy", initiator="system", actor=resource.actor
         )
 
 

@@ -8,13 +8,12 @@ from activities.deployments import DeploymentRecordActivities
 from activities.retention import RetentionActivities
 from activities.rollouts import RolloutActivities
 from iarnet.apps.autoscaling.controller import AutoscalingController
+from iarnet.apps.environments.preview_controller import PreviewController
 from iarnet.apps.environments.preview_triggers import PreviewTriggers
 from iarnet.apps.push.dispatcher import PushDispatcher
 from iarnet.apps.push.poller import RepositoryPoller
 from iarnet.apps.retention.janitor import run_retention_janitor
 from workers.adapters.node import NodeAdapters
-from workers.adapters.previews import create_preview_controller
-from workers.adapters.push import TemporalChangeStarter
 from workers.process.grpc_server import run_in_background
 from workers.wiring.base import Wiring
 
@@ -27,7 +26,7 @@ def wire_apps(node: NodeAdapters) -> Wiring:
         store, node.select_node, "localhost", clock, notify_domain_removed, node.gateway
     )
     rollouts = RolloutActivities(store, node.gateway, client, clock)
-    triggers, starter = PreviewTriggers(store, sources, clock), TemporalChangeStarter(client, store, node.providers)
+    triggers, starter = PreviewTriggers(store, sources, clock), node.watches.changes
     return Wiring(
         shared=[
             *(records.begin_change, records.plan_retry, records.get_analyzed_commit, records.finish_change),
@@ -36,8 +35,8 @@ def wire_apps(node: NodeAdapters) -> Wiring:
         node_local=[rollouts.analyze_rollout, RetentionActivities(node.pruner).prune_node],
         controllers={
             "recovered": [
-                AutoscalingController(store, node.watches.start_change, clock).controller,
-                create_preview_controller(store, node.providers, client, node.settings.node_name, clock).controller,
+                AutoscalingController(store, starter.converge, clock).controller,
+                PreviewController(store, node.providers, starter, node.settings.node_name, clock).controller,
                 PushDispatcher(store, sources, starter, clock, [triggers.handle_event]).controller,
                 RepositoryPoller(store, sources, clock, [triggers.poll]).controller,
             ]

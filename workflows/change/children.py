@@ -11,6 +11,7 @@ from activities.errors import to_application_error
 from activities.options import WORKFLOW_TASK_TIMEOUT
 from iarnet.errors import ChangeInProgress
 from iarnet.models.access import ACTOR_MEMO_KEY
+from iarnet.models.change_lock import change_workflow_id
 from workflows.runtime.actor import get_run_actor
 
 R = TypeVar("R")
@@ -50,7 +51,7 @@ async def execute_planned(kind: str, app: str, plan: Callable[[], Awaitable[Any]
             result: R = await workflow.execute_child_workflow(
                 kind,
                 request,
-                id=f"change.{app}",
+                id=change_workflow_id(app),
                 result_type=result_type,
                 memo={ACTOR_MEMO_KEY: get_run_actor()},
                 task_timeout=WORKFLOW_TASK_TIMEOUT,

@@ -48,6 +48,7 @@ from iarnet.models.activity_io import (
     RestartInput,
     VerifyInstancesInput,
 )
+from iarnet.models.change_lock import change_workflow_id
 from iarnet.models.deployment import Deployment, DeploymentFailure, DeploymentStatus
 from iarnet.models.placement import OwnerRefusal
 from iarnet.models.plan import KeptInstance, Operation, Plan
@@ -92,7 +93,7 @@ class ChangeSaga:
         Raises:
             ApplicationError: The change failed. The error's type is the failure's code.
         """
-        require_workflow_id(f"change.{self._request.app}")
+        require_workflow_id(change_workflow_id(self._request.app))
         started = workflow.now()
         deployment = await shield_from_cancel(self._begin())
         error: BaseException | None = None

@@ -1,10 +1,12 @@
 """The loop that deploys previews and deletes expired ones (decision 0209). All its state is in the store."""
 
 import asyncio
-from collections.abc import Awaitable, Callable
+from contextlib import suppress
 from datetime import timedelta
 
+from iarnet.apps.base import Changes
 from iarnet.apps.environments.previews import add_preview_event
+from iarnet.errors import ChangeInProgress, Conflict, ProviderError
 from iarnet.models.environment import Environment, Preview
 from iarnet.models.workflow_io import ChangeRequest
 from iarnet.providers.base import Providers
@@ -22,22 +24,15 @@ class PreviewController:
     Args:
         store: Holds the previews.
         providers: The providers that this node has attached.
-        start_change: Starts the workflow of a request, and returns False if another change holds the lock.
+        changes: Starts their workflows.
         node: This node's name.
         clock: The current time.
     """
 
-    def __init__(
-        self,
-        store: Store,
-        providers: Providers,
-        start_change: Callable[[ChangeRequest], Awaitable[bool]],
-        node: str,
-        clock: Clock,
-    ) -> None:
+    def __init__(self, store: Store, providers: Providers, changes: Changes, node: str, clock: Clock) -> None:
         self._store = store
         self._providers = providers
-        self._start_change = start_change
+        self._changes = changes
         self._node = node
         self._clock = clock
 
@@ -60,13 +55,18 @@ class PreviewController:
             await self._delete(environment, preview)
         elif preview.started < preview.requested:
             # It fetches the head of the branch, so one deployment serves all the requests that have accumulated.
-            request = ChangeRequest(app=environment.app, orphan_volumes=True, may_add_capabilities=False)
-            if await self._start_change(request):
+            with suppress(Conflict, ProviderError):  # it stays due
+                await self._changes.submit(
+                    ChangeRequest(app=environment.app, orphan_volumes=True), initiator="system"
+                )
                 await self._store.environments.mark_started(environment.app, preview.requested)
 
     async def _delete(self, environment: Environment, preview: Preview) -> None:
         app = environment.app
         if not preview.is_deleting:
+            # Checked before the mark, which is final, and then counts like a user's `iarnet previews rm`.
+            if not await self._changes.may_change(app):
+                return
             if not await self._store.environments.mark_deleting(app, if_expired=True):
                 return
             message = f"the preview {app} has expired, and is deleted with its data"
@@ -76,7 +76,9 @@ class PreviewController:
             return
         # Read last, so that the name cannot have passed to another application in the meantime.
         if (current := await self._store.environments.find(app)) and current.preview and current.preview.is_deleting:
-            await self._start_change(ChangeRequest(app=app, cause="delete", fetch=False, keep_data=False))
+            request = ChangeRequest(app=app, cause="delete", fetch=False, keep_data=False)
+            with suppress(ChangeInProgress):
+                await self._changes.submit(request, initiator="user")
 
     async def _has_failed_recently(self, app: str) -> bool:
         since = self._clock() - _DELETION_RETRY_INTERVAL

@@ -4,8 +4,9 @@ from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 from datetime import timedelta
 from functools import partial
-from typing import Any, Protocol
+from typing import Any
 
+from iarnet.apps.base import Changes
 from iarnet.apps.push.refs import describe_ref, find_seen_commit, is_last_deployed, may_move_ref
 from iarnet.errors import ChangeInProgress, IarnetError, NotFound
 from iarnet.models.app import App, AppEvent
@@ -31,18 +32,6 @@ RETRY_DELAY = timedelta(seconds=30)
 _INTERVAL_S = 1.0
 
 
-class ChangeStarter(Protocol):
-    """Starts deployments under the application's lock."""
-
-    async def is_locked(self, app: str) -> bool:
-        """Return whether a workflow holds the application's lock."""
-        ...
-
-    async def start_deployment(self, request: ChangeRequest, actor: str) -> None:
-        """Start `DeployApp`. Raises `ChangeInProgress`, or another error if the node must not deploy by itself."""
-        ...
-
-
 class PushDispatcher:
     """Works through the open deliveries of each application. All of its state is in the store."""
 
@@ -50,7 +39,7 @@ class PushDispatcher:
         self,
         store: Store,
         sources: SourceStore,
-        starter: ChangeStarter,
+        starter: Changes,
         clock: Clock,
         handlers: Sequence[EventHandler] = (),
     ) -> None:
@@ -190,8 +179,8 @@ class PushDispatcher:
         is_seen = commit == await find_seen_commit(self._store, app.name)
         if is_seen or await is_last_deployed(self._store, app.name, commit):
             return await self._close(checked, f"No new commit: {describe_ref(app)} is at {commit[:12]}.")
-        request = ChangeRequest(app=app.name, may_add_capabilities=False, request_id=_get_request_id(delivery))
-        await self._starter.start_deployment(request, _get_actor(delivery))
+        request = ChangeRequest(app=app.name, request_id=_get_request_id(delivery))
+        await self._starter.submit(request, initiator="system", actor=_get_actor(delivery))
         fault_injection.crash_if_fault_armed("push.started")
         return await self._update(checked, status="deploying", message=f"Deploying commit {commit[:12]}.")
 

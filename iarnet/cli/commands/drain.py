@@ -10,6 +10,7 @@ from iarnet.cli.output import to_single_line
 from iarnet.cli.progress import follow_run
 from iarnet.cli.session import CliSession, get_session
 from iarnet.errors import Conflict
+from iarnet.models.change_lock import change_workflow_id
 
 _ProviderArgument = Annotated[str, typer.Argument(metavar="ID", help="Provider ID.", show_default=False)]
 
@@ -79,7 +80,7 @@ def _follow_running_moves(session: CliSession, provider: str) -> list[dict[str, 
     ended: list[dict[str, Any]] = []
     for move in session.client.get("moves")["moves"]:
         if (move["status"], move["plan"]["source"]) == ("running", provider):
-            workflow_id = f"change.{move['app']}"
+            workflow_id = change_workflow_id(move["app"])
             follow_run(
                 session, {"workflow_id": workflow_id, "follow": f"/api/v1/runs/{workflow_id}/{move['run_id']}"}
             )

@@ -16,6 +16,7 @@ from iarnet.cli.respawn import fork_with_respawn
 from iarnet.cli.session import CliSession, get_session
 from iarnet.config.settings import LoadedSettings, get_config_value, list_config_keys
 from iarnet.config.sources import mask_secrets
+from iarnet.models.change_lock import change_workflow_id
 from iarnet.runtime import gc_tuning
 
 if TYPE_CHECKING:
@@ -113,7 +114,7 @@ def replay_run(
     Exits with 1 if the replay diverges from the recorded history.
     """
     session = get_session(ctx)
-    workflow_id = f"change.{target}" if is_app_name(target) else target
+    workflow_id = change_workflow_id(target) if is_app_name(target) else target
     report = session.client.post("replay", body={"workflow_id": workflow_id, "run_id": run_id})
     name = f"{report['workflow_id']} ({report['run_id']})"
     same = report["same"]

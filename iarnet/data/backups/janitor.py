@@ -13,6 +13,7 @@ from iarnet.data.backups.targets import BackupTargets
 from iarnet.data.volumes.lifecycle import IsRunOpen
 from iarnet.errors import IarnetError, NotFound
 from iarnet.models.backup import Backup, Restore
+from iarnet.models.change_lock import change_workflow_id
 from iarnet.models.deployment import DeploymentFailure
 from iarnet.store.base import Clock, Store
 
@@ -35,11 +36,11 @@ class BackupJanitor:
     async def close_abandoned(self) -> None:
         """Fail the backups and restores whose runs have ended, and remove scratch volumes that are left."""
         for backup in await self.store.backups.list_backups(status="running"):
-            if not await self.is_open(f"change.{backup.app}", backup.run_id):
+            if not await self.is_open(change_workflow_id(backup.app), backup.run_id):
                 await finish_backup(self.store, backup.id, _describe_termination(None), self.clock())
         for restore in await self.store.backups.list_restores(is_open=True):
             is_settled = restore.status != "running" and not restore.scratch_providers
-            if is_settled or await self.is_open(f"change.{restore.app}", restore.run_id):
+            if is_settled or await self.is_open(change_workflow_id(restore.app), restore.run_id):
                 continue
             await finish_restore(self.store, restore.id, _describe_termination(restore), self.clock())
             known = {state.info.id for state in await self.store.providers.list_states()}

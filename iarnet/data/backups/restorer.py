@@ -15,6 +15,7 @@ from iarnet.data.volumes.lifecycle import VolumeHelpers
 from iarnet.data.volumes.mounts import copy_verified
 from iarnet.errors import BackupError, IarnetError, InstanceFailed, ProviderRefused
 from iarnet.models.backup import BackupPart, Restore, RestoreCheck, RestoreUnit, StagedVolume, VolumeLocation
+from iarnet.models.change_lock import change_workflow_id
 from iarnet.models.component import HealthCheck
 from iarnet.models.instance import InstanceSpec
 from iarnet.models.resource_type import PASSWORD_SECRET
@@ -252,7 +253,7 @@ def _build_helper(restore: Restore, provider_id: str, keys: Iterable[str], stora
         app=restore.app,
         provider_id=provider_id,
         volumes=tuple(HelperVolume(key=key) for key in keys),
-        workflow_id=f"change.{restore.app}",
+        workflow_id=change_workflow_id(restore.app),
         run_id=restore.run_id,
         purpose="restore",
         writable=True,

@@ -12,6 +12,7 @@ from iarnet.data.volumes.lifecycle import VolumeHelpers
 from iarnet.data.volumes.mounts import MountedVolumes
 from iarnet.errors import BackupError, Conflict
 from iarnet.models.backup import Backup, BackupPart, PartSource
+from iarnet.models.change_lock import change_workflow_id
 from iarnet.models.volume_helper import HelperVolume, VolumeHelper
 from iarnet.providers.base import Providers
 from iarnet.providers.capabilities import require_exec
@@ -94,7 +95,7 @@ def _build_helper(backup: Backup, source: PartSource) -> VolumeHelper:
         app=backup.app,
         provider_id=source.provider_id,
         volumes=(HelperVolume(key=source.volume),),
-        workflow_id=f"change.{backup.app}",
+        workflow_id=change_workflow_id(backup.app),
         run_id=backup.run_id,
         purpose="backup",
     )

@@ -11,6 +11,7 @@ from iarnet.data.volumes.lifecycle import IsRunOpen, VolumeHelpers
 from iarnet.data.volumes.mounts import MountedVolumes, index_target, require_equal_checksums, send_changes
 from iarnet.errors import Conflict, IarnetError, InsufficientCapacity, StaleEpoch
 from iarnet.models.app import AppEvent
+from iarnet.models.change_lock import change_workflow_id
 from iarnet.models.deployment import DeploymentFailure
 from iarnet.models.move import (
     FinishMoveInput,
@@ -204,10 +205,16 @@ class VolumeMover:
         """End the moves whose workflow is gone, and delete their unused copies on the providers of `node`."""
         for move in await self._store.moves.list_moves(only_open=True):
             has_leftovers = bool(move.spare_copy) and not move.keeps_spare_copy
-            if (move.status != "running" and not has_leftovers) or await is_open(f"change.{move.app}", move.run_id):
+            if (move.status != "running" and not has_leftovers) or await is_open(
+                change_workflow_id(move.app), move.run_id
+            ):
                 continue
             # A running change, such as the recovery from this move, would store the move's revision again.
-            if move.status == "running" and move.placement_change and await is_open(f"change.{move.app}", None):
+            if (
+                move.status == "running"
+                and move.placement_change
+                and await is_open(change_workflow_id(move.app), None)
+            ):
                 continue
             await self.finish(FinishMoveInput(move_id=move.id, outcome="failed", failure=_INTERRUPTED))
             if move.spare_copy in await self._helpers.list_own_providers(node):
@@ -331,7 +338,7 @@ def _describe_helpers(move: Move) -> tuple[VolumeHelper, VolumeHelper]:
         app=move.app,
         provider_id=plan.source,
         volumes=plan.volumes,
-        workflow_id=f"change.{move.app}",
+        workflow_id=change_workflow_id(move.app),
         run_id=move.run_id,
     )
     writing = {"provider_id": plan.target, "writable": True, "storage_bytes": plan.storage_bytes}

@@ -1,7 +1,10 @@
 """A node that is restored from its backup into an empty directory manages its running applications again."""
 
+import asyncio
 import shutil
 from contextlib import suppress
+from datetime import UTC, datetime, timedelta
+from functools import partial
 from pathlib import Path
 
 import docker
@@ -10,10 +13,11 @@ import pytest
 
 from iarnet.models.volume_helper import HELPER_IMAGE
 from iarnet.providers.docker.gateway_container import DEFAULT_BASE_IMAGE
+from iarnet.store.factory import open_store
 from tests.support.data.backups import require_restic
 from tests.support.node.busybox import application, server, worker
 from tests.support.node.cluster import create_cluster, start_network, start_nodes
-from tests.support.node.harness import HTTP, NodeProcess, until
+from tests.support.node.harness import HTTP, NodeProcess, run_node, until
 from tests.support.node.tasks import describe_script, get_task, submit, wait_for_end, wait_for_output
 from tests.support.providers.docker_engine import IMAGE, sweeping_client
 
@@ -98,6 +102,60 @@ def test_restored_node_manages_its_applications(tmp_path: Path, docker_url: str,
         finally:
             for node in (new, old):
                 node.cleanup()
+
+
+def test_previews_that_were_extended_after_the_backup_survive(
+    tmp_path: Path, docker_url: str, repositories: Path
+) -> None:
+    def list_previews() -> dict[str, datetime]:
+        found = node.api("GET", "/api/v1/apps/bazaar/environments").json()["environments"]
+        return {each["app"]: datetime.fromisoformat(each["expires_at"]) for each in found if each["expires_at"]}
+
+    async def set_expiries(ttl: timedelta) -> None:
+        store = await open_store(f"sqlite:///{node.data / 'iarnet.db'}", partial(datetime.now, UTC))
+        for preview in previews:
+            await store.environments.set_expiry("bazaar", preview, datetime.now(UTC) + ttl)
+        await store.aclose()
+
+    def read_data(preview: str) -> bytes:
+        (container,) = list_running(engine, node, preview)
+        return bytes(engine.exec_start(engine.exec_create(container, ["cat", "/data/file"])))
+
+    require_restic()
+    (tmp_path / "key").write_text("correct horse")
+    repository = (str(tmp_path / "repository"), "--key-file", str(tmp_path / "key"))
+    previews = extended, restarted = "bazaar-br-extended", "bazaar-br-restarted"
+    source = application(repositories / "bazaar", worker("db", volumes="{data: /data}", stop_grace_period="0s"))
+    with run_node(tmp_path / "node", docker_url) as node, docker.APIClient(docker_url, "auto", timeout=60) as engine:
+        node.ok("import", source.url, "--name", "bazaar")
+        for branch in ("extended", "restarted"):
+            source.create_branch(branch)
+            node.ok("previews", "create", "bazaar", branch)
+            node.ok("exec", f"bazaar-br-{branch}", "db", "--", "sh", "-c", "echo kept > /data/file")
+        # With the node down, the backup can have expiries that have passed, and the test need not wait for them.
+        node.kill()
+        asyncio.run(set_expiries(timedelta()))
+        node.ok("node", "backup", *repository, "--init")
+        asyncio.run(set_expiries(timedelta(days=7)))
+        node.up()
+        node.ok("restart", restarted)
+        promised = list_previews()
+
+        node.kill()
+        shutil.rmtree(node.data)
+        node.ok("node", "restore", *repository)
+        node.up()
+        until(lambda: "is left as it is" in node.ok("events", restarted).out, "the restart is noticed", WITHIN_S)
+        assert [list_previews()[each] >= promised[each] for each in previews] == [True, True]
+        assert [read_data(each) for each in previews] == [b"kept\n"] * 2
+
+        for preview in (restarted, extended):
+            node.ok("previews", "extend", preview, "1s")
+        until(lambda: extended not in list_previews(), "the preview that has not changed expires", WITHIN_S)
+        assert (get_status(node, restarted), read_data(restarted)) == ("degraded", b"kept\n")
+        node.ok("previews", "rm", restarted, "--yes")
+        until(lambda: not list_previews(), "a user can delete the newer preview", WITHIN_S)
+        assert not list_running(engine, node, restarted)
 
 
 def test_component_that_moved_after_the_backup_never_starts_on_its_old_volume(

@@ -32,6 +32,9 @@ class Repository:
         self._git("commit", "--allow-empty", "-m", message)
         return self._git("rev-parse", "HEAD").strip()
 
+    def create_branch(self, name: str) -> None:
+        self._git("branch", name)
+
     def reset(self, commit: str) -> None:
         """Move the branch to a commit, as a force push does."""
         self._git("reset", "--hard", commit)

@@ -3,6 +3,7 @@
 from collections.abc import AsyncIterator
 from datetime import UTC, datetime
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any, cast
 
 import pytest
@@ -68,8 +69,9 @@ class RecordingClient:
     def __init__(self) -> None:
         self.changes: list[tuple[str, int | None]] = []
 
-    async def start_workflow(self, kind: str, request: ChangeRequest, **_: Any) -> None:
+    async def start_workflow(self, kind: str, request: ChangeRequest, **_: Any) -> SimpleNamespace:
         self.changes.append((kind, request.revision))
+        return SimpleNamespace(result_run_id="run")
 
 
 class PlanningHarness:

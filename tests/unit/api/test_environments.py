@@ -7,10 +7,11 @@ import httpx
 import pytest
 from fastapi import FastAPI
 
+from activities.change_starter import ChangeStarter
 from api.context import ApiContext
 from iarnet.apps.environments.preview_controller import PreviewController
 from iarnet.apps.environments.preview_domains import PreviewDomains
-from iarnet.errors import AlreadyExists
+from iarnet.errors import AlreadyExists, ChangeInProgress
 from iarnet.models.app import Revision
 from iarnet.models.domains import Domain
 from iarnet.models.environment import PreviewPolicy, PreviewSource
@@ -79,12 +80,14 @@ async def test_a_policy_needs_the_permission_for_domains_and_a_gateway(
 async def test_the_controller_waits_for_the_lock_and_for_the_provider_of_the_data(previewed: ApiContext) -> None:
     store, started, is_locked = previewed.store, [], True
 
-    async def start_change(request: ChangeRequest) -> bool:
-        if not is_locked:
+    class RecordingStarter(ChangeStarter):
+        async def submit(self, request: ChangeRequest, **_: object) -> None:
+            if is_locked:
+                raise ChangeInProgress("The lock is held.")
             started.append((request.app, request.cause, request.keep_data))
-        return not is_locked
 
-    controller = PreviewController(store, previewed.providers, start_change, previewed.node, previewed.clock)
+    changes = RecordingStarter(previewed.temporal, store, previewed.providers, previewed.clock)
+    controller = PreviewController(store, previewed.providers, changes, previewed.node, previewed.clock)
     await controller.reconcile()
     is_locked = False
     await controller.reconcile()

@@ -23,6 +23,7 @@ STANDARD_PARTICIPLES = {
 }
 STANDARD_PARTICIPLES |= {"accounting", "autoscaling", "metering", "seed", "sharing"}
 VAGUE_MODULES = {"utils", "helpers", "common", "manager", "misc"}
+WORKFLOW_START = re.compile(r"(start|execute)_\w*workflow|\w*StartWorkflow\w*|_start(_or_join)?|start_exclusive")
 VAGUE_SUMMARY = re.compile(r"(Return )?([Ww]hat|[Ww]ho|[Ww]hoever|[Ww]hatever|[Tt]hose)\b|(Of|None|Raises) ")
 
 
@@ -55,6 +56,29 @@ def test_product_uses_only_public_imports() -> None:
 )
 def test_private_import_is_detected(source: str) -> None:
     assert [*find_private_imports(ast.parse(source))]
+
+
+def starts_change(tree: ast.Module) -> bool:
+    """Return whether a function both names an application's lock and starts a workflow other than by the starter."""
+    for function in (node for node in ast.walk(tree) if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef)):
+        called = (node.func for node in ast.walk(function) if isinstance(node, ast.Call))
+        names = {getattr(each, "attr", "") or getattr(each, "id", "") for each in called}
+        if "change_workflow_id" in names and any(map(WORKFLOW_START.fullmatch, names)):
+            return True
+    return False
+
+
+def test_only_the_change_starter_and_parent_workflows_start_changes() -> None:
+    texts = {path: (ROOT / path).read_text() for path in parse_product()}
+    # The kind of an event, such as `change.failed`, is not a workflow ID.
+    formatted = re.compile(r"""["']change\.(?!\{finish\.status)[{%"']""")
+    assert {path for path, text in texts.items() if formatted.search(text)} == {"iarnet/models/change_lock.py"}
+    users = (path for path, text in texts.items() if "change_workflow_id" in text)
+    assert {path for path in users if starts_change(parse_product()[path])} == {
+        "activities/change_starter.py",
+        "workflows/change/children.py",
+        "workflows/scheduled_backup.py",
+    }
 
 
 def test_module_names_are_specific_nouns() -> None:

@@ -41,8 +41,11 @@ class Harness:
     async def is_locked(self, app: str) -> bool:
         return self.running is not None
 
-    async def start_deployment(self, request: ChangeRequest, actor: str) -> None:
-        assert self.running is None
+    async def may_change(self, app: str) -> bool:
+        return True
+
+    async def submit(self, request: ChangeRequest, *, initiator: str, actor: str = "") -> None:
+        assert (self.running, initiator == "system") == (None, actor.startswith("push:"))
         begin = BeginChangeInput(
             app="shop", cause=request.cause, actor=actor, workflow_id="w", run_id=str(self.clock()), request=request
         )
@@ -93,7 +96,7 @@ async def shop(tmp_path: Path) -> AsyncIterator[Harness]:
     harness.store = await new_store(tmp_path / "store.db", harness.clock)
     await harness.store.apps.create("shop", GitSource(url=harness.source.url, ref="main"))
     await harness.store.pushes.save_trigger(PushTrigger(app="shop", poll_interval_s=60))
-    await harness.start_deployment(ChangeRequest(app="shop", fetch=False), "ada")
+    await harness.submit(ChangeRequest(app="shop", fetch=False), initiator="user", actor="ada")
     await harness.finish()
     yield harness
     await harness.store.aclose()
@@ -115,7 +118,9 @@ async def test_a_rollback_lasts_until_the_ref_moves(shop: Harness) -> None:
     await shop.deliver(push(bad))
     await shop.finish()
     for cause in ("rollback", "deploy"):
-        await shop.start_deployment(ChangeRequest(app="shop", cause=cause, fetch=False, commit=good), "ada")
+        await shop.submit(
+            ChangeRequest(app="shop", cause=cause, fetch=False, commit=good), initiator="user", actor="ada"
+        )
         await shop.finish()
     assert await shop.deliver(push(bad)) == await shop.poll() == ["succeeded", "ignored"]
     fixed = shop.source.commit()
@@ -128,7 +133,7 @@ async def test_a_force_push_replaces_a_manual_deployment(shop: Harness) -> None:
     await shop.deliver(push(first))
     await shop.finish()
     shop.source.commit()
-    await shop.start_deployment(ChangeRequest(app="shop"), "ada")
+    await shop.submit(ChangeRequest(app="shop"), initiator="user", actor="ada")
     shop.source.reset(first)
     await shop.finish()
     assert await shop.deliver(push(first)) == ["succeeded", "deploying"]
