@@ -1,4 +1,4 @@
-"""Activities of `MoveComponents`. `iarnet.data.volumes.moves` describes each step and its errors."""
+"""Activities of moves and drains. `iarnet.data.volumes.moves` describes each step and its errors."""
 
 from contextlib import suppress
 
@@ -22,13 +22,18 @@ class MoveActivities:
     def shared(self) -> list[object]:
         """The activities that need only the store."""
         switches = (self.switch_volumes, self.list_unused_instances, self.switch_volumes_back)
-        return [self.open_move, self.record_move_step, *switches, self.finish_move]
+        return [self.cordon_provider, self.open_move, self.record_move_step, *switches, self.finish_move]
 
     @property
     def node_local(self) -> list[object]:
         """The activities that need the providers."""
         copies = (self.copy_volumes, self.synchronize_volumes, self.verify_volumes)
         return [*copies, self.remove_move_helpers, self.clean_up_move]
+
+    @activity.defn
+    async def cordon_provider(self, provider_id: str) -> None:
+        """Keep new work off a provider that is being drained."""
+        await self._mover.cordon(provider_id)
 
     @activity.defn
     async def open_move(self, opening: OpenMoveInput) -> Move:

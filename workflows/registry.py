@@ -11,6 +11,7 @@ from workflows.delete_app import DeleteApp
 from workflows.delete_resource import DeleteResource
 from workflows.deploy_app import DeployApp
 from workflows.deploy_resource import DeployResource
+from workflows.drain_provider import DrainProvider
 from workflows.gossip import Gossip
 from workflows.gpu_claim import GpuClaim
 from workflows.health_watch import HealthWatch
@@ -43,6 +44,7 @@ WORKFLOWS = (
     StopApp,
     DeleteApp,
     MoveComponents,
+    DrainProvider,
     DeployResource,
     UpgradeResource,
     DeleteResource,

@@ -5,17 +5,26 @@ from typing import Annotated
 from fastapi import APIRouter, Query, Response
 from pydantic import Field
 
-from api.deps import ContextDep
+from api.deps import ContextDep, StarterDep
 from api.errors import error_responses
 from api.permissions import PrincipalDep, VisibleAppsDep, VisibleProjectsDep, require
 from api.provider_registration import check_registration, edit_provider, register_provider, unregister_provider
+from api.runs.starter import RPC_TIMEOUT
 from api.schemas.providers import ComputeResource, ConnectionTest, ProviderChanges, WorkloadList
 from api.schemas.requests import PlainText
 from api.views import resources
-from api.views.drains import load_drain_plan
-from iarnet.errors import AlreadyExists, Conflict, NotFound, ProviderRefused, ProviderUnavailable
+from api.views.drains import load_drain, load_drain_plan
+from iarnet.errors import (
+    AlreadyExists,
+    ChangeInProgress,
+    Conflict,
+    NotFound,
+    PrerequisiteMissing,
+    ProviderRefused,
+    ProviderUnavailable,
+)
 from iarnet.models.base import Value
-from iarnet.models.drain import DrainPlan
+from iarnet.models.drain import Drain, DrainMoveProgress, DrainMoves, DrainPlan, DrainRequest, drain_workflow_id
 from iarnet.models.peer_feed import DiscoveredProvider
 from iarnet.models.project import is_visible
 from iarnet.models.provider import (
@@ -36,6 +45,18 @@ class ProviderList(Value):
     providers: list[ProviderState]
     registrations: list[ProviderRegistration]
     discovered: list[DiscoveredProvider]
+
+
+class DrainBody(Value):
+    """The moves of a confirmed plan, in order. Each has the plan's `components`, and its `target` as `to`."""
+
+    moves: DrainMoves = Field(examples=[[{"app": "shop", "components": ["db"], "to": "cluster"}]])
+
+
+class LatestDrain(Value):
+    """A provider's running or most recent drain, if it has one."""
+
+    drain: Drain | None
 
 
 class ProviderAdded(Value):
@@ -184,10 +205,57 @@ async def get_drain_plan(
 ) -> DrainPlan:
     """Return the moves that would empty a provider, and what they would leave. Nothing is changed.
 
-    To drain the provider, cordon it, start the first move with `POST /api/v1/moves`, wait for it, and plan again.
+    To drain the provider, pass the moves to `POST /api/v1/providers/{provider_id}/drain`.
     """
     target = await get_provider(to, context) if to else None
     return await load_drain_plan(context, await get_provider(provider_id, context), target)
+
+
+@router.post(
+    "/providers/{provider_id}/drain",
+    operation_id="startDrain",
+    summary="Drain a provider",
+    status_code=202,
+    responses=error_responses(NotFound, ChangeInProgress, PrerequisiteMissing),
+    dependencies=[require("provider.manage", "provider"), require("app.move", "app")],
+)
+async def start_drain(provider_id: PlainText, body: DrainBody, context: ContextDep, starter: StarterDep) -> Drain:
+    """Cordon a provider, and run the moves one at a time until one fails. This continues without the client."""
+    await get_provider(provider_id, context)
+    run = await starter.drain(DrainRequest(provider_id=provider_id, moves=body.moves))
+    moves = tuple(DrainMoveProgress(**dict(move)) for move in body.moves)
+    return Drain(provider_id=provider_id, run_id=run.run_id, status="running", moves=moves)
+
+
+@router.get(
+    "/providers/{provider_id}/drain",
+    operation_id="getDrain",
+    summary="Get a provider's latest drain",
+    responses=error_responses(NotFound, PrerequisiteMissing),
+    dependencies=[require("provider.manage", "provider")],
+)
+async def get_drain(provider_id: PlainText, context: ContextDep) -> LatestDrain:
+    """Return the running or most recent drain, with the state of each move."""
+    await get_provider(provider_id, context)
+    return LatestDrain(drain=await load_drain(context, provider_id))
+
+
+@router.post(
+    "/providers/{provider_id}/drain/cancel",
+    operation_id="cancelDrain",
+    summary="Cancel a drain",
+    status_code=202,
+    responses=error_responses(NotFound, Conflict, PrerequisiteMissing),
+    dependencies=[require("provider.manage", "provider")],
+)
+async def cancel_drain(provider_id: PlainText, context: ContextDep) -> Drain:
+    """Start no further move. The running one finishes, and the provider stays cordoned."""
+    drain = (await get_drain(provider_id, context)).drain
+    if drain is None or drain.status != "running":
+        raise Conflict(f"{provider_id} is not being drained.", where=provider_id, hint="There is nothing to cancel.")
+    run = context.temporal.get_workflow_handle(drain_workflow_id(provider_id), run_id=drain.run_id)
+    await run.cancel(rpc_timeout=RPC_TIMEOUT)
+    return drain
 
 
 @router.delete(

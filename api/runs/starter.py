@@ -25,6 +25,7 @@ from iarnet.models.access import ACTOR_MEMO_KEY, Principal, Resource
 from iarnet.models.backup_target import OpenTargetRequest
 from iarnet.models.change_lock import change_workflow_id
 from iarnet.models.control import AdoptRequest
+from iarnet.models.drain import REQUEST_MEMO_KEY, DrainRequest, drain_workflow_id
 from iarnet.models.move import MOVE_WORKFLOW, MoveRequest
 from iarnet.models.reconciliation import ReconcileRequest
 from iarnet.models.retention import PruneRequest
@@ -132,33 +133,28 @@ class WorkflowStarter:
             message, hint = f"The workflow {workflow_id} is still running.", f"Wait for it ({run.url or run.follow})."
             raise ChangeInProgress(message, where=f"{workflow_id}/{run.run_id}", hint=hint) from None
 
+    async def drain(self, request: DrainRequest) -> RunAccepted:
+        """Start a `DrainProvider` workflow. Raises `ChangeInProgress`."""
+        id = request.provider_id
+        try:
+            memo = {REQUEST_MEMO_KEY: request}
+            return await self._start_maintenance(
+                "DrainProvider", request, drain_workflow_id(id), f"drain {id}", memo=memo
+            )
+        except WorkflowAlreadyStartedError:
+            hint = f"Follow it with `iarnet providers drain {id}`, or add --cancel."
+            raise ChangeInProgress(f"{id} is already being drained.", where=id, hint=hint) from None
+
     async def reconcile(self, request: ReconcileRequest) -> RunAccepted:
         """Start a `Reconcile` workflow for one provider."""
-        handle = await self.client.start_workflow(
-            "Reconcile",
-            request,
-            id=f"reconcile.{request.provider_id}.{secrets.token_hex(6)}",
-            task_queue=self.task_queue,
-            static_summary=f"{'check drift on' if request.dry_run else 'reconcile'} {request.provider_id}",
-            memo={ACTOR_MEMO_KEY: self.actor},
-            request_eager_start=True,
-            rpc_timeout=RPC_TIMEOUT,
-        )
-        return self._accepted(handle.id, handle.result_run_id or "")
+        workflow_id = f"reconcile.{request.provider_id}.{secrets.token_hex(6)}"
+        summary = f"{'check drift on' if request.dry_run else 'reconcile'} {request.provider_id}"
+        return await self._start_maintenance("Reconcile", request, workflow_id, summary)
 
     async def prune(self, request: PruneRequest) -> RunAccepted:
         """Start a `Prune` workflow for one node."""
-        handle = await self.client.start_workflow(
-            "Prune",
-            request,
-            id=f"prune.{secrets.token_hex(6)}",
-            task_queue=self.task_queue,
-            static_summary=f"prune {request.node}{' (dry run)' if request.dry_run else ''}",
-            memo={ACTOR_MEMO_KEY: self.actor},
-            request_eager_start=True,
-            rpc_timeout=RPC_TIMEOUT,
-        )
-        return self._accepted(handle.id, handle.result_run_id or "")
+        summary = f"prune {request.node}{' (dry run)' if request.dry_run else ''}"
+        return await self._start_maintenance("Prune", request, f"prune.{secrets.token_hex(6)}", summary)
 
     async def open_backup_target(self, request: OpenTargetRequest) -> RunAccepted:
         """Start an `OpenBackupTarget` workflow. It replaces a run for an earlier target of that name."""
@@ -198,6 +194,21 @@ class WorkflowStarter:
         return RunAccepted(
             workflow_id=workflow_id, run_id=run_id, url=url if self.ui else "", follow=f"/api/v1/runs/{wid}/{rid}"
         )
+
+    async def _start_maintenance(
+        self, kind: str, arg: Any, workflow_id: str, summary: str, *, memo: dict[str, Any] | None = None
+    ) -> RunAccepted:
+        handle = await self.client.start_workflow(
+            kind,
+            arg,
+            id=workflow_id,
+            task_queue=self.task_queue,
+            static_summary=summary,
+            memo={ACTOR_MEMO_KEY: self.actor, **(memo or {})},
+            request_eager_start=True,
+            rpc_timeout=RPC_TIMEOUT,
+        )
+        return self._accepted(handle.id, handle.result_run_id or "")
 
     async def _start_or_join(self, kind: str, arg: Any, workflow_id: str, app: str, summary: str) -> RunAccepted:
         try:

@@ -1,11 +1,28 @@
-"""The plan that drains a provider, derived from the store."""
+"""The plan that drains a provider, derived from the store, and the progress of a drain, read from Temporal."""
 
 from contextlib import suppress
+from typing import Literal
 
+from temporalio.client import WorkflowExecutionStatus, WorkflowFailureError
+
+from activities.errors import to_deployment_failure
+from activities.open_runs import describe_run
 from api.context import ApiContext
+from api.errors import to_iarnet_error
 from iarnet.data.volumes.moves import load_move_state
 from iarnet.errors import Conflict, InsufficientCapacity, NotFound
-from iarnet.models.drain import DrainMove, DrainPlan, DrainRemainder
+from iarnet.models.drain import (
+    COMPLETED_MEMO_KEY,
+    REQUEST_MEMO_KEY,
+    Drain,
+    DrainMove,
+    DrainMoveProgress,
+    DrainPlan,
+    DrainRemainder,
+    DrainRequest,
+    DrainStatus,
+    drain_workflow_id,
+)
 from iarnet.models.provider import ProviderState
 from iarnet.models.scheduler import PlacementContext
 from iarnet.models.task import ACTIVE_STATES, TaskKind
@@ -16,6 +33,12 @@ from iarnet.scheduling.drain_targets import DrainPlanner, list_resident_componen
 from iarnet.store.base import Store
 from iarnet.store.placement_context import PlacementContexts
 
+_STATUSES: dict[WorkflowExecutionStatus | None, DrainStatus] = {
+    WorkflowExecutionStatus.RUNNING: "running",
+    WorkflowExecutionStatus.COMPLETED: "succeeded",
+    WorkflowExecutionStatus.CANCELED: "cancelled",
+    WorkflowExecutionStatus.TERMINATED: "cancelled",
+}
 _TASK_HINTS: dict[TaskKind, str] = {
     "task": "Wait for it to end, or run `iarnet tasks stop {}`.",
     "claim": "Release it with `iarnet claims release {}`, and create it again.",
@@ -53,6 +76,28 @@ async def load_drain_plan(context: ApiContext, source: ProviderState, target: Pr
         remaining=(*remaining, *await _list_tasks(store, id), *await _list_leases(store, id)),
         unused_volumes=tuple(sorted(f"{app}/{key}" for app, key in unused if not is_task_app(app))),
     )
+
+
+async def load_drain(context: ApiContext, provider_id: str) -> Drain | None:
+    """Return a provider's latest drain, or None if Temporal has none."""
+    if (run := await describe_run(context.temporal, drain_workflow_id(provider_id))) is None:
+        return None
+    request = await run.memo_value(REQUEST_MEMO_KEY, None, type_hint=DrainRequest)
+    completed = await run.memo_value(COMPLETED_MEMO_KEY, 0, type_hint=int)
+    status, failure, moves = _STATUSES.get(run.status, "failed"), None, []
+    if status == "failed":
+        try:
+            await context.temporal.get_workflow_handle(run.id, run_id=run.run_id).result()
+        except WorkflowFailureError as error:
+            failure = to_deployment_failure(to_iarnet_error(error))
+    for index, move in enumerate(request.moves if request else ()):
+        state: Literal["pending", DrainStatus] = (
+            "succeeded" if index < completed else status if index == completed else "pending"
+        )
+        latest = await context.store.moves.list_moves(move.app, limit=1) if state == "running" else ()
+        step = next((each.step for each in latest if each.status == "running"), None)
+        moves.append(DrainMoveProgress(**dict(move), status=state, step=step))
+    return Drain(provider_id=provider_id, run_id=run.run_id, status=status, moves=tuple(moves), failure=failure)
 
 
 async def _load_states(store: Store, apps: set[str]) -> list[MoveState]:

@@ -1,7 +1,7 @@
 """Displays a run's progress: a live table on a terminal, otherwise one line per update."""
 
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from dataclasses import dataclass, field
 from typing import Any
@@ -61,7 +61,7 @@ def format_commit(progress: dict[str, Any]) -> str:
 
 def _render_until_done(session: CliSession, run: dict[str, Any]) -> RunOutcome:
     with _select_renderer(session.output, _title(run)) as renderer:
-        for name, data in _stream_with_reconnect(session, run):
+        for name, data in _stream_events(session, run):
             if name == "done":
                 renderer.draw(data["progress"])
                 return RunOutcome(run, data["progress"], data.get("result"))
@@ -73,7 +73,7 @@ def _render_until_done(session: CliSession, run: dict[str, Any]) -> RunOutcome:
 
 def wait_for_run(session: CliSession, run: dict[str, Any]) -> dict[str, Any]:
     """Wait for a run without showing anything, and return its final progress. Raises `NodeUnreachable`."""
-    for kind, data in _stream_with_reconnect(session, run):
+    for kind, data in _stream_events(session, run):
         if kind == "done":
             return dict(data["progress"])
     raise NodeUnreachable(
@@ -81,13 +81,16 @@ def wait_for_run(session: CliSession, run: dict[str, Any]) -> dict[str, Any]:
     )
 
 
-def _stream_with_reconnect(session: CliSession, run: dict[str, Any]) -> Iterator[tuple[str, Any]]:
-    """Yield a run's events, reconnecting for up to a minute, because a restarted node resumes the run."""
-    path = _path(run)
+def _stream_events(session: CliSession, run: dict[str, Any]) -> Iterator[tuple[str, Any]]:
+    return stream_with_reconnect(session, lambda: session.client.follow(*_path(run), "events"))
+
+
+def stream_with_reconnect(session: CliSession, connect: Callable[[], Iterator[Any]]) -> Iterator[Any]:
+    """Yield a run's updates, reconnecting for up to a minute, because a restarted node resumes the run."""
     lost_at = 0.0
     while True:
         try:
-            for event in session.client.follow(*path, "events"):
+            for event in connect():
                 lost_at = 0.0
                 yield event
             return

@@ -3,6 +3,7 @@
 import json
 from collections.abc import Iterator
 from pathlib import Path
+from subprocess import DEVNULL, PIPE, Popen
 
 import docker
 import pytest
@@ -14,7 +15,7 @@ from tests.console.test_apps import click
 from tests.console.test_tasks import ENDLESS, WAIT_MS, confirm, read_command
 from tests.support.console.browser import Inspect, assert_accessible
 from tests.support.node.busybox import application, worker
-from tests.support.node.harness import NodeProcess, run_node
+from tests.support.node.harness import PROGRAMS, NodeProcess, run_node, until
 from tests.support.node.hosts import create_internet
 from tests.support.node.tasks import describe_script, submit, wait_for_output
 from tests.support.providers.docker_engine import IMAGE
@@ -82,6 +83,36 @@ def test_move_is_followed_and_canceled(node: NodeProcess, page: Page, inspect: I
     expect_status(move, "cancelled")
     assert locate_data(node, "stayer") == ("local-docker", ["local-docker"])
     node.ok("delete", "stayer", "--yes")
+
+
+def test_drain_is_followed_again_and_canceled(node: NodeProcess, page: Page, tmp_path: Path) -> None:
+    deploy_store(node, tmp_path, "earlier", command=SLOW_TO_STOP, stop_grace_period="200s")
+    deploy_store(node, tmp_path, "later", stop_grace_period="0s")
+    (container,) = node.instances("earlier").values()
+    page.goto("/ui/providers?provider=local-docker")
+    click(page, "Drain")
+    dialog = page.get_by_role("dialog", name="Drain local-docker")
+    click(dialog, "Cordon and drain")
+    until(lambda: "stopping" in node.api("GET", "/api/v1/providers/local-docker/drain").text, "the move waits", 120)
+    page.reload()
+    click(page, "Drain")
+    with page.expect_response("**/drain/cancel") as response:
+        click(dialog, "Stop after this move")
+    assert response.value.ok
+    assert "stays cordoned" in node.ok("providers", "drain", "local-docker", "--cancel").out
+    command = [PROGRAMS / "iarnet", "providers", "drain", "local-docker"]
+    with Popen(command, env=node.environment, cwd=node.directory, stdin=DEVNULL, stderr=PIPE, text=True) as follower:
+        assert follower.stderr
+        first = follower.stderr.readline()
+        with docker.APIClient(base_url=node.docker_url, version="auto", timeout=60) as engine:
+            engine.kill(container)
+        assert (first, "The drain was cancelled" in follower.stderr.read()) == ("earlier to rack: stopping\n", True)
+    expect_status(dialog.get_by_role("listitem").first, "succeeded")
+    expect(dialog).to_contain_text("local-docker is cordoned, but still has later")
+    assert [locate_data(node, app)[0] for app in ("earlier", "later")] == ["rack", "local-docker"]
+    for app in ("earlier", "later"):
+        node.ok("delete", app, "--yes", "--delete-data")
+    node.ok("providers", "uncordon", "local-docker")
 
 
 def test_provider_is_drained_and_its_move_confirmed(

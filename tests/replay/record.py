@@ -344,7 +344,11 @@ async def record_moves(recorder: Recorder) -> None:
     ) as peer:
         recorder.replacements[peer.name] = "lender"
         await asyncio.to_thread(until, lambda: peer.name in running.ok("providers").out, "the peer is known")
-        await recorder.run("MoveComponents-good", "MoveComponents", "change.nursery", app | {"to": peer.name})
+        drain = {"provider_id": "local-docker", "moves": [app | {"to": peer.name}]}
+        await recorder.run("DrainProvider-good", "DrainProvider", "drain.local-docker", drain)
+        await recorder.save_run("MoveComponents-good", "change.nursery")
+        await recorder.run("DrainProvider-failed", "DrainProvider", "drain.local-docker", drain)
+        await asyncio.to_thread(running.ok, "providers", "uncordon", "local-docker")
         back = app | {"to": "local-docker"}
         await recorder.run("MoveComponents-failed", "MoveComponents", "change.nursery", back)
         await asyncio.to_thread(running.ok, "delete", "nursery", "--yes", "--delete-data")

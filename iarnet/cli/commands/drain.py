@@ -1,5 +1,7 @@
 """The `providers cordon`, `providers uncordon` and `providers drain` commands."""
 
+import time
+from collections.abc import Iterator
 from typing import Annotated, Any
 
 import typer
@@ -7,11 +9,11 @@ import typer
 from iarnet.cli.arguments import YesOption, confirm_action
 from iarnet.cli.exit_codes import EXIT_FAILED
 from iarnet.cli.output import to_single_line
-from iarnet.cli.progress import follow_run
+from iarnet.cli.progress import stream_with_reconnect
 from iarnet.cli.session import CliSession, get_session
-from iarnet.errors import Conflict
-from iarnet.models.change_lock import change_workflow_id
+from iarnet.errors import Cancelled, Conflict, InvalidInput, error_from_details
 
+_POLL_INTERVAL_S = 1.0
 _ProviderArgument = Annotated[str, typer.Argument(metavar="ID", help="Provider ID.", show_default=False)]
 
 
@@ -40,58 +42,87 @@ def uncordon_provider(ctx: typer.Context, provider: _ProviderArgument) -> None:
 def drain_provider(
     ctx: typer.Context,
     provider: _ProviderArgument,
+    *,
     to: Annotated[
         str, typer.Option(metavar="PROVIDER", help="The target of all moves. By default, placement chooses.")
     ] = "",
     dry_run: Annotated[bool, typer.Option("--dry-run", help="Only show the plan.")] = False,
+    cancel: Annotated[bool, typer.Option("--cancel", help="Stop the running drain after its current move.")] = False,
     yes: YesOption = False,
 ) -> None:
     """Cordon a provider, and move its applications to others.
 
-    Shows the plan first, and then moves one application at a time. Stops at the first move that fails. Exits with 1
-    if any work remains on the provider. After an interruption the provider stays cordoned; run the command again to
-    continue.
+    Shows the plan first. The node then moves one application at a time, and stops at the first move that fails. The
+    drain continues if this command is interrupted; run it again to follow the drain. Exits with 1 if any work
+    remains on the provider.
     """
     session = get_session(ctx)
-    resumed = [] if dry_run else _follow_running_moves(session, provider)
-    output, plan = session.output, session.client.get("providers", provider, "drain-plan", to=to or None)
-    if not output.json:
-        _print_plan(session, plan)
-    if dry_run:
-        return output.print_result(plan)
-    if plan["moves"]:
-        confirm_action(session, f"Cordon {provider} and start these moves?", yes=yes)
-    session.client.put("providers", provider, "cordon", body={})
-    moves = [*resumed, *(_run_move(session, each["app"], each["plan"]) for each in plan["moves"])]
+    client, output = session.client, session.output
+    if cancel:
+        if to or dry_run:
+            raise InvalidInput("--cancel excludes --to and --dry-run.", where="--cancel", hint="Pass it alone.")
+        text = f"The drain stops after its current move. {provider} stays cordoned."
+        return output.print_result(client.post("providers", provider, "drain", "cancel"), text)
+    drain = None if dry_run else client.get("providers", provider, "drain")["drain"]
+    if not drain or drain["status"] != "running":
+        plan = client.get("providers", provider, "drain-plan", to=to or None)
+        if not output.json:
+            _print_plan(session, plan)
+        if dry_run:
+            return output.print_result(plan)
+        if plan["moves"]:
+            confirm_action(session, f"Cordon {provider} and start these moves?", yes=yes)
+        moves = [
+            {"app": m["app"], "components": m["plan"]["components"], "to": m["plan"]["target"]} for m in plan["moves"]
+        ]
+        client.post("providers", provider, "drain", body={"moves": moves})
+    elif to and any(move["to"] != to for move in drain["moves"]):
+        hint = "Leave out --to in order to follow that drain, or stop it with --cancel."
+        raise Conflict(f"{provider} is already being drained to another target.", where="--to", hint=hint)
+    return _report_outcome(session, _follow_drain(session, provider), to)
+
+
+def _follow_drain(session: CliSession, provider: str) -> dict[str, Any]:
+    """Print the steps of the latest drain until it has succeeded. Raises its failure, or `Cancelled`."""
+
+    def poll() -> Iterator[Any]:
+        while True:
+            yield session.client.get("providers", provider, "drain")["drain"]
+            time.sleep(_POLL_INTERVAL_S)
+
+    command, shown = f"`iarnet providers drain {provider}`", set[str]()
+    try:
+        for drain in stream_with_reconnect(session, poll):
+            for move in drain["moves"] if drain and not session.output.json else ():
+                line = f"{move['app']} to {move['to']}: {move['step'] or move['status']}"
+                if (move["step"] or move["status"] not in ("pending", "running")) and line not in shown:
+                    shown.add(line)
+                    session.output.print_note(line)
+            if not drain or drain["status"] != "running":
+                break
+    except KeyboardInterrupt:
+        session.output.print_note(
+            f"\nThe drain continues. Follow it with {command}, or add --cancel.", style="yellow"
+        )
+        raise
+    if not drain or drain["status"] == "cancelled":
+        raise Cancelled("The drain was cancelled.", where=provider, hint=f"To continue, run {command} again.")
+    if drain["failure"]:
+        raise error_from_details(drain["failure"])
+    return dict(drain)
+
+
+def _report_outcome(session: CliSession, drain: dict[str, Any], to: str) -> None:
+    provider = drain["provider_id"]
     rest = session.client.get("providers", provider, "drain-plan", to=to or None)
     # An application that has arrived since the plan was shown is not moved without being shown first.
     left = [*(each["app"] for each in rest["moves"]), *(each["name"] for each in rest["remaining"])]
     text = f"{provider} is cordoned, but still has {', '.join(left)}." if left else f"Drained {provider}."
-    for move in (each for each in moves if each["spare_copy"]):
+    for move in (each for each in session.client.get("moves")["moves"] if each["spare_copy"] == provider):
         text += f"\nThe old volumes of {move['app']} stay until you run `iarnet moves confirm {move['app']}`."
-    output.print_result({"moves": moves, "plan": rest}, text)
+    session.output.print_result({"moves": drain["moves"], "plan": rest}, text)
     if left:
         raise typer.Exit(EXIT_FAILED)
-    return None
-
-
-def _follow_running_moves(session: CliSession, provider: str) -> list[dict[str, Any]]:
-    """Wait for the moves off the provider that are running, such as the one that an interrupted drain has left."""
-    ended: list[dict[str, Any]] = []
-    for move in session.client.get("moves")["moves"]:
-        if (move["status"], move["plan"]["source"]) == ("running", provider):
-            workflow_id = change_workflow_id(move["app"])
-            follow_run(
-                session, {"workflow_id": workflow_id, "follow": f"/api/v1/runs/{workflow_id}/{move['run_id']}"}
-            )
-            ended.append(session.client.get("moves", move["app"], move["id"]))
-    return ended
-
-
-def _run_move(session: CliSession, app: str, plan: dict[str, Any]) -> dict[str, Any]:
-    started = session.client.post("moves", body={"app": app, "components": plan["components"], "to": plan["target"]})
-    follow_run(session, started["run"])
-    return dict(session.client.get("moves", app, started["move"]["id"]))
 
 
 def _print_plan(session: CliSession, plan: dict[str, Any]) -> None:

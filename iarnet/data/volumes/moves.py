@@ -9,7 +9,7 @@ import structlog
 
 from iarnet.data.volumes.lifecycle import IsRunOpen, VolumeHelpers
 from iarnet.data.volumes.mounts import MountedVolumes, index_target, require_equal_checksums, send_changes
-from iarnet.errors import Conflict, IarnetError, InsufficientCapacity, StaleEpoch
+from iarnet.errors import Conflict, IarnetError, InsufficientCapacity, NotFound, StaleEpoch
 from iarnet.models.app import AppEvent
 from iarnet.models.change_lock import change_workflow_id
 from iarnet.models.deployment import DeploymentFailure
@@ -70,6 +70,12 @@ class VolumeMover:
         self._providers = providers
         self._helpers = helpers
         self._clock = clock
+
+    async def cordon(self, provider_id: str) -> None:
+        """Cordon the source of a drain. Raises `NotFound`."""
+        if all(state.info.id != provider_id for state in await self._store.providers.list_states()):
+            raise NotFound(f"Provider {provider_id} not found.", where=provider_id, hint="iarnet providers ls")
+        await self._store.providers.set_cordoned(provider_id, is_cordoned=True)
 
     async def open(self, opening: OpenMoveInput) -> Move:
         """Plan and record a move, and let its components run on the target. Raises like `plan_move`."""

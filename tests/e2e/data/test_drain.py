@@ -16,6 +16,7 @@ from tests.support.providers.docker_engine import IMAGE
 pytestmark = [pytest.mark.e2e, pytest.mark.slow]
 
 IMAGES = (IMAGE, HELPER_IMAGE, DEFAULT_BASE_IMAGE)
+DRAIN = "/api/v1/providers/local-docker/drain"
 QUICK = {"stop_grace_period": "1s"}
 
 
@@ -54,7 +55,10 @@ def test_drain_moves_applications_and_names_what_stays(tmp_path: Path, repositor
 
         kill_drain_during_its_first_move(node)
         assert (list_cordons(node)["local-docker"], len(node.list_containers("visitor"))) == (True, 1)
-        drained = node.cli("providers", "drain", "local-docker", "--yes")
+        assert node.api("POST", DRAIN, {"moves": []}).json()["code"] == "ChangeInProgress"
+        until(lambda: peer.list_containers("visitor"), "the second move starts without a client", 180)
+        drained = node.cli("providers", "drain", "local-docker")
+        assert "not being drained" in node.cli("providers", "drain", "local-docker", "--cancel").err
         assert (drained.code, f"still has {task}" in drained.out) == (1, True), drained.out + drained.err
         assert (node.list_containers("lodger"), len(peer.list_containers("lodger"))) == ([], 2)
         assert (node.list_containers("visitor"), len(peer.list_containers("visitor"))) == ([], 1)

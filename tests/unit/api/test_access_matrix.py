@@ -81,6 +81,7 @@ REQUESTS: dict[str, dict[str, Any]] = {
     "GET /api/v1/moves?app": {"app": "{app}"},
     "GET /api/v1/rollouts?app": {"app": "{app}"},
     "POST /api/v1/moves": MOVE,
+    "POST /api/v1/providers/{provider_id}/drain": {"moves": []},
     "POST /api/v1/moves/plan": MOVE,
     "GET /api/v1/volumes?app": {"app": "{app}"},
     "POST /api/v1/volumes/{app}/confirm": {"component": "web"},

@@ -3039,11 +3039,55 @@ export interface paths {
          * Plan the drain of a provider
          * @description Return the moves that would empty a provider, and what they would leave. Nothing is changed.
          *
-         *     To drain the provider, cordon it, start the first move with `POST /api/v1/moves`, wait for it, and plan again.
+         *     To drain the provider, pass the moves to `POST /api/v1/providers/{provider_id}/drain`.
          */
         get: operations["planDrain"];
         put?: never;
         post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/providers/{provider_id}/drain": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Get a provider's latest drain
+         * @description Return the running or most recent drain, with the state of each move.
+         */
+        get: operations["getDrain"];
+        put?: never;
+        /**
+         * Drain a provider
+         * @description Cordon a provider, and run the moves one at a time until one fails. This continues without the client.
+         */
+        post: operations["startDrain"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/providers/{provider_id}/drain/cancel": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Cancel a drain
+         * @description Start no further move. The running one finishes, and the provider stays cordoned.
+         */
+        post: operations["cancelDrain"];
         delete?: never;
         options?: never;
         head?: never;
@@ -11809,6 +11853,49 @@ export interface components {
             };
         };
         /**
+         * Drain
+         * @description One run of `DrainProvider`. It has succeeded once all its moves have; a new plan shows what is left.
+         */
+        Drain: {
+            /**
+             * Provider Id
+             * @example rack-2
+             */
+            provider_id: string;
+            /**
+             * Run Id
+             * @description The run of the workflow `drain.PROVIDER`.
+             */
+            run_id: string;
+            /**
+             * Status
+             * @enum {string}
+             */
+            status: "running" | "succeeded" | "failed" | "cancelled";
+            /** Moves */
+            moves: components["schemas"]["DrainMoveProgress"][];
+            failure: components["schemas"]["DeploymentFailure"] | null;
+        };
+        /**
+         * DrainBody
+         * @description The moves of a confirmed plan, in order. Each has the plan's `components`, and its `target` as `to`.
+         */
+        DrainBody: {
+            /**
+             * Moves
+             * @example [
+             *       {
+             *         "app": "shop",
+             *         "components": [
+             *           "db"
+             *         ],
+             *         "to": "cluster"
+             *       }
+             *     ]
+             */
+            moves: components["schemas"]["MoveRequest"][];
+        };
+        /**
          * DrainMove
          * @description The move that takes all of one application off the provider.
          */
@@ -11819,6 +11906,32 @@ export interface components {
              */
             app: string;
             plan: components["schemas"]["MovePlan"];
+        };
+        /**
+         * DrainMoveProgress
+         * @description The state of one move of a drain. A running one has no `step` while it waits for another change.
+         */
+        DrainMoveProgress: {
+            /**
+             * App
+             * @example shop
+             */
+            app: string;
+            /** Components */
+            components: string[];
+            /**
+             * To
+             * @description The ID of the target provider.
+             */
+            to: string;
+            /**
+             * Status
+             * @default pending
+             * @enum {string}
+             */
+            status: "pending" | "running" | "succeeded" | "failed" | "cancelled";
+            /** Step */
+            step: ("preparing" | "copying" | "stopping" | "synchronizing" | "verifying" | "starting") | null;
         };
         /**
          * DrainPlan
@@ -13734,6 +13847,13 @@ export interface components {
             revoke?: boolean;
         };
         /**
+         * LatestDrain
+         * @description A provider's running or most recent drain, if it has one.
+         */
+        LatestDrain: {
+            drain: components["schemas"]["Drain"] | null;
+        };
+        /**
          * LeaseList
          * @description List of leases.
          */
@@ -14239,6 +14359,24 @@ export interface components {
              * @default 0
              */
             storage_bytes: number;
+        };
+        /**
+         * MoveRequest
+         * @description Input of `MoveComponents`. The components that share a volume with one of `components` move too.
+         */
+        MoveRequest: {
+            /**
+             * App
+             * @example shop
+             */
+            app: string;
+            /** Components */
+            components: string[];
+            /**
+             * To
+             * @description The ID of the target provider.
+             */
+            to: string;
         };
         /**
          * NetworkUsage
@@ -27403,6 +27541,85 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["DrainPlan"];
+                };
+            };
+            default: components["responses"]["Problem"];
+        };
+    };
+    getDrain: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                provider_id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["LatestDrain"];
+                };
+            };
+            default: components["responses"]["Problem"];
+        };
+    };
+    startDrain: {
+        parameters: {
+            query?: never;
+            header?: {
+                /** @description A unique value, such as a UUID. For 24 hours, repeating the request with it returns the first response and has no further effect. */
+                "Idempotency-Key"?: string;
+            };
+            path: {
+                provider_id: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["DrainBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            202: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Drain"];
+                };
+            };
+            default: components["responses"]["Problem"];
+        };
+    };
+    cancelDrain: {
+        parameters: {
+            query?: never;
+            header?: {
+                /** @description A unique value, such as a UUID. For 24 hours, repeating the request with it returns the first response and has no further effect. */
+                "Idempotency-Key"?: string;
+            };
+            path: {
+                provider_id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            202: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Drain"];
                 };
             };
             default: components["responses"]["Problem"];

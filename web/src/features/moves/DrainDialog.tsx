@@ -1,55 +1,68 @@
 import { useMutation, useQuery } from "@tanstack/react-query";
-import { useEffect, useRef, useState } from "react";
+import { type ReactNode, useState } from "react";
 import { Link } from "react-router";
 import { api, IN_ALL_PROJECTS, type Schemas, unwrap } from "@/api/client";
 import { Alert, Button, CopyCliCommand, Dialog, InlineCode, Problem, QueryState, StatusBadge } from "@/components";
-import { reloadProviders, selectProvider } from "@/features/providers/queries";
+import { selectProvider } from "@/features/providers/queries";
 import { ProviderField } from "@/features/resources/ResourceFields";
 import { option } from "@/features/tasks/commands";
-import { type DrainStates, runMoves } from "./drain";
 import { useT } from "./locales";
 import { formatVolumes } from "./queries";
 
 type Plan = Schemas["DrainPlan"];
+type Drain = Schemas["Drain"];
 
-/** Show the plan that empties a provider. Once it is confirmed, cordon the provider and run the plan's moves. */
+const POLL_INTERVAL_MS = 1000;
+
+/** Follow a provider's running drain. If it has none, show the plan, and start a drain once that is confirmed. */
 export function DrainDialog({ providerId, onClose }: { providerId: string; onClose: () => void }) {
   const t = useT();
   const [to, setTo] = useState("");
-  const [states, setStates] = useState<DrainStates>({});
-  const closing = useRef<AbortController>(null);
-  useEffect(() => () => closing.current?.abort(), []);
-  const loadPlan = () => {
-    const params = { path: { provider_id: providerId }, query: { to: to || undefined } };
-    return unwrap(api.GET("/api/v1/providers/{provider_id}/drain-plan", { params, headers: IN_ALL_PROJECTS }));
-  };
-  const drain = useMutation({
-    async mutationFn(plan: Plan) {
-      closing.current = new AbortController();
-      const { signal } = closing.current;
-      await api.PUT("/api/v1/providers/{provider_id}/cordon", selectProvider(providerId));
-      void reloadProviders();
-      await runMoves(plan.moves, signal, (app, state) => setStates((known) => ({ ...known, [app]: state })));
-      return loadPlan();
-    },
+  const [followed, setFollowed] = useState<Drain>();
+  const options = { ...selectProvider(providerId), headers: IN_ALL_PROJECTS };
+  const latest = useQuery({
+    queryKey: ["drain", providerId],
+    queryFn: async () => (await unwrap(api.GET("/api/v1/providers/{provider_id}/drain", options))).drain,
+    refetchInterval: POLL_INTERVAL_MS,
+    gcTime: 0,
   });
-  // Not a live key: what is confirmed must be what was shown.
-  const query = useQuery({
-    queryKey: ["drain-plan", providerId, to],
-    queryFn: loadPlan,
-    enabled: drain.isIdle,
+  if (latest.data?.status === "running" && latest.data.run_id !== followed?.run_id) setFollowed(latest.data);
+  const drain = latest.data?.run_id === followed?.run_id ? latest.data : followed;
+  const isRunning = drain?.status === "running";
+  // Not a live key: what is confirmed must be what was shown. After a drain, it shows what is left.
+  const plan = useQuery({
+    queryKey: ["drain-plan", providerId, to, drain?.run_id],
+    queryFn() {
+      const params = { ...options.params, query: { to: to || undefined } };
+      return unwrap(api.GET("/api/v1/providers/{provider_id}/drain-plan", { ...options, params }));
+    },
+    enabled: latest.isFetched && !isRunning,
     refetchOnWindowFocus: false,
     gcTime: 0,
   });
+  const start = useMutation({
+    mutationFn(shown: Plan) {
+      const moves = shown.moves.map(({ app, plan }) => ({ app, components: plan.components, to: plan.target }));
+      return unwrap(api.POST("/api/v1/providers/{provider_id}/drain", { ...options, body: { moves } }));
+    },
+    onSuccess: (started) => setFollowed(started),
+  });
+  const cancel = useMutation({ mutationFn: () => api.POST("/api/v1/providers/{provider_id}/drain/cancel", options) });
+  const error = start.error ?? cancel.error ?? latest.error ?? latest.data?.failure;
   const footer = (
     <>
       <CopyCliCommand
         args={["providers", "drain", providerId, ...option("--to", to || undefined)]}
         className="mr-auto -ml-2"
       />
-      <Button onClick={onClose}>{t(drain.isPending ? "drain.stop" : "drain.close")}</Button>
-      {(drain.isIdle || drain.isPending) && (
-        <Button type="submit" variant="primary" loading={drain.isPending} disabled={!query.isSuccess}>
+      <Button onClick={onClose}>{t("drain.close")}</Button>
+      {isRunning && (
+        <Button loading={cancel.isPending || cancel.isSuccess} onClick={() => cancel.mutate()}>
+          {t("drain.stop")}
+        </Button>
+      )}
+      {!drain && (
+        <Button type="submit" variant="primary" loading={start.isPending} disabled={!plan.isSuccess}>
           {t("drain.submit")}
         </Button>
       )}
@@ -62,10 +75,16 @@ export function DrainDialog({ providerId, onClose }: { providerId: string; onClo
       title={t("drain.title", { name: providerId })}
       description={t("drain.effect")}
       footer={footer}
-      onSubmit={() => drain.isIdle && query.data && drain.mutate(query.data)}
+      onSubmit={() => !drain && !start.isPending && plan.data && start.mutate(plan.data)}
     >
-      {drain.variables ? (
-        <PlanDetails plan={drain.variables} states={states} />
+      {drain ? (
+        <MoveList
+          rows={drain.moves.map(({ app, components, to: target, status }) => ({
+            app,
+            text: t("route", { names: components.join(", "), source: providerId, target }),
+            badge: status !== "pending" && <StatusBadge kind="deployment" status={status} />,
+          }))}
+        />
       ) : (
         <>
           <ProviderField
@@ -75,37 +94,43 @@ export function DrainDialog({ providerId, onClose }: { providerId: string; onClo
             value={to}
             onChange={setTo}
           />
-          <QueryState query={query}>{(plan) => <PlanDetails plan={plan} states={states} />}</QueryState>
+          <QueryState query={plan}>{(shown) => <PlanDetails plan={shown} />}</QueryState>
         </>
       )}
-      {drain.error && <Problem error={drain.error} />}
-      {drain.data && <Outcome rest={drain.data} />}
+      {error && <Problem error={error} />}
+      {drain && !isRunning && <QueryState query={plan}>{(rest) => <Outcome rest={rest} />}</QueryState>}
     </Dialog>
   );
 }
 
-function PlanDetails({ plan, states }: { plan: Plan; states: DrainStates }) {
+function MoveList({ rows }: { rows: { app: string; text: string; badge?: ReactNode }[] }) {
   const t = useT();
+  if (!rows.length) return <p>{t("drain.nothing")}</p>;
+  return (
+    <ol aria-label={t("title")} className="divide-y rounded-lg border">
+      {rows.map(({ app, text, badge }) => (
+        <li key={app} className="flex items-center justify-between gap-3 px-3 py-2">
+          <div className="min-w-0 wrap-anywhere">
+            <p className="font-medium">{app}</p>
+            <p className="text-xs text-muted">{text}</p>
+          </div>
+          {badge}
+        </li>
+      ))}
+    </ol>
+  );
+}
+
+function PlanDetails({ plan }: { plan: Plan }) {
+  const t = useT();
+  const rows = plan.moves.map(({ app, plan: each }) => {
+    const route = t("route", { names: each.components.join(", "), source: each.source, target: each.target });
+    const volumes = each.volumes.length ? ` · ${t("drain.volumes", { names: formatVolumes(each) })}` : "";
+    return { app, text: route + volumes };
+  });
   return (
     <>
-      {plan.moves.length ? (
-        <ol aria-label={t("title")} className="divide-y rounded-lg border">
-          {plan.moves.map(({ app, plan: each }) => (
-            <li key={app} className="flex items-center justify-between gap-3 px-3 py-2">
-              <div className="min-w-0 wrap-anywhere">
-                <p className="font-medium">{app}</p>
-                <p className="text-xs text-muted">
-                  {t("route", { names: each.components.join(", "), source: each.source, target: each.target })}
-                  {each.volumes.length > 0 && ` · ${t("drain.volumes", { names: formatVolumes(each) })}`}
-                </p>
-              </div>
-              {states[app] && <StatusBadge kind="deployment" status={states[app]} />}
-            </li>
-          ))}
-        </ol>
-      ) : (
-        <p>{t("drain.nothing")}</p>
-      )}
+      <MoveList rows={rows} />
       {plan.remaining.length > 0 && (
         <Alert tone="warning" title={t("drain.remaining")}>
           {plan.remaining.map(({ kind, name, reason, hint }) => (

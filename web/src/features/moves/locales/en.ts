@@ -42,7 +42,7 @@ export const en = {
   drain: {
     title: "Drain {{name}}",
     effect:
-      "A drain cordons the provider, and moves its applications one at a time. Keep this dialog open: once it is closed, the running move finishes and no other starts.",
+      "A drain cordons the provider, and moves its applications one at a time. It continues if you close this dialog.",
     anyTarget: "Chosen for each application",
     volumes: "Volumes: {{names}}",
     nothing: "There is nothing to move.",

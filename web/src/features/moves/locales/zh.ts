@@ -43,8 +43,7 @@ export const zh: Translation<typeof en> = {
   },
   drain: {
     title: "排空 {{name}}",
-    effect:
-      "该算力资源将被封锁，其上的应用会逐个迁移。请保持此对话框打开：关闭后，进行中的迁移会继续完成，但不会再开始新的迁移。",
+    effect: "该算力资源将被封锁，其上的应用会逐个迁移。关闭此对话框后，排空仍会继续。",
     anyTarget: "为每个应用自动选择",
     volumes: "存储卷：{{names}}",
     nothing: "没有可迁移的内容。",
