@@ -38,7 +38,7 @@ from workers.temporal.client import TemporalConnection, connect_temporal
 from workers.wiring.access import wire_access
 from workers.wiring.analysis import wire_analysis
 from workers.wiring.api import create_api_context, create_grpc_servers
-from workers.wiring.apps import start_retention, wire_apps
+from workers.wiring.apps import wire_apps
 from workers.wiring.base import Wiring, enter_stage
 from workers.wiring.data import wire_data
 from workers.wiring.federation import wire_federation
@@ -117,7 +117,6 @@ async def run_node(
             await enter_stage(stack, node.runner, domains, "workers")
             health_watches = await _recover(node, recovery)
             await enter_stage(stack, node.runner, domains, "recovered")
-            await start_retention(stack, node)
         if role != "worker":
             api = LateApiContext()
             servers = create_grpc_servers(node, api)

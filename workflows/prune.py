@@ -3,8 +3,8 @@
 from temporalio import workflow
 
 from activities.node_selection import NodeSelectionActivities
-from activities.options import LOCAL_ACTIVITY_OPTIONS, PRUNE_OPTIONS, node_task_queue
-from activities.retention import RetentionActivities
+from activities.options import BACKUP_OPTIONS, LOCAL_ACTIVITY_OPTIONS, PRUNE_OPTIONS, node_task_queue
+from activities.retention import BackupPurgeActivities, RetentionActivities
 from iarnet.models.retention import PruneReport, PruneRequest
 from workflows.runtime.activity_calls import execute_on_node
 from workflows.runtime.workflow_id import require_workflow_id
@@ -12,7 +12,7 @@ from workflows.runtime.workflow_id import require_workflow_id
 
 @workflow.defn
 class Prune:
-    """Workflow that applies one node's retention policy. It takes no application's lock."""
+    """Workflow that applies a node's retention policy or removes deleted backups, without an application's lock."""
 
     @workflow.run
     async def run(self, request: PruneRequest) -> PruneReport:
@@ -21,10 +21,11 @@ class Prune:
         node = request.node or await workflow.execute_local_activity_method(
             NodeSelectionActivities.select_node, **LOCAL_ACTIVITY_OPTIONS
         )
+        is_purge = request.scope == "backups"
         return await execute_on_node(
             node_task_queue(node),
-            RetentionActivities.prune_node,
+            BackupPurgeActivities.purge_backups if is_purge else RetentionActivities.prune_node,
             request,
             summary="list what has expired" if request.dry_run else "remove what has expired",
-            options=PRUNE_OPTIONS,
+            options=BACKUP_OPTIONS if is_purge else PRUNE_OPTIONS,
         )

@@ -8,7 +8,12 @@ from iarnet.models.base import Value, WorkflowRequest
 from iarnet.models.deployment import DeploymentStatus
 from iarnet.models.plan import ChangeCause
 
-PrunedKind = Literal["image", "build-cache", "commit", "revision", "deployment", "import", "event"]
+MAX_PRUNED_ITEMS = 2000
+"""Keeps a report within the size limit of a workflow's result."""
+
+PrunedKind = Literal["image", "build-cache", "commit", "revision", "deployment", "import", "event", "backup"]
+PruneScope = Literal["retention", "images", "backups"]
+"""All that the retention policy covers, only its images and build cache, or the data of deleted backups."""
 
 
 class RetentionPolicy(Value):
@@ -67,11 +72,12 @@ class PruneRequest(WorkflowRequest):
     """Input of `Prune`. Without `node`, any node applies its own policy."""
 
     node: str = ""
+    scope: PruneScope = "retention"
     dry_run: bool = False
 
 
 class PrunedItem(Value):
-    """One image, or `count` objects of another kind. An image's size includes the layers that it shares."""
+    """One image or backup, or `count` objects of another kind. An image's size includes the layers that it shares."""
 
     kind: PrunedKind
     provider_id: str = Field(default="", examples=["local-docker"])

@@ -207,6 +207,7 @@ async def record(recorder: Recorder) -> None:
 
 async def record_pruning(recorder: Recorder) -> None:
     await recorder.run("Prune-good", "Prune", "prune.1", {"dry_run": True})
+    await recorder.run("Prune-backups", "Prune", "prune.2", {"scope": "backups"})
     await recorder.run("Prune-failed", "Prune", "clean-up", {})
 
 

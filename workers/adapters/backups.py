@@ -1,38 +1,45 @@
-"""The background work of a node for scheduled backups."""
+"""The background work of a node for scheduled backups (decision 0190)."""
 
-import time
+import re
 
-from temporalio.client import Client
+from temporalio.client import Client, ScheduleIntervalSpec, ScheduleOverlapPolicy, SchedulePolicy, ScheduleSpec
 
-from iarnet.models.backup_schedule import build_nightly_schedule
-from iarnet.runtime.controllers import Controller
+from iarnet.models.backup_schedule import (
+    SCHEDULE_ID_PREFIX,
+    SCHEDULED_WORKFLOW,
+    BackupSchedule,
+    ScheduledBackupRequest,
+    build_nightly_schedule,
+)
+from iarnet.runtime.controllers import IDLE_S, Controller
 from iarnet.store.base import Store
-from workers.temporal.backup_schedules import TemporalBackupSchedules
+from workers.temporal.schedules import ScheduledWorkflow, ScheduleMirror
 
 _INTERVAL_S = 5.0
-_FULL_SYNC_INTERVAL_S = 600.0
 
 
-class BackupScheduleSync:
-    """Matches Temporal Schedules to the stored ones. With `is_nightly`, it adds one for each new resource."""
+def create_backup_schedule_controller(store: Store, client: Client, *, is_nightly: bool) -> Controller:
+    """Return the controller that mirrors the stored schedules. With `is_nightly`, each new resource gets one."""
+    mirror = ScheduleMirror(client, f"{re.escape(SCHEDULE_ID_PREFIX)}.*")
 
-    def __init__(self, store: Store, client: Client, *, is_nightly: bool) -> None:
-        self.controller = Controller("backup-schedules", self._sync_schedules, scope="store", interval_s=_INTERVAL_S)
-        self._store = store
-        self._is_nightly = is_nightly
-        self._schedules = TemporalBackupSchedules(client)
-        self._synced_at = time.monotonic()
-
-    async def _sync_schedules(self) -> None:
-        policies = self._store.backup_policies
-        schedules = await policies.list_schedules()
+    async def reconcile() -> float:
+        schedules = await store.backup_policies.list_schedules()
         known = {schedule.app for schedule in schedules}
-        for resource in await self._store.resources.list_resources() if self._is_nightly else ():
+        for resource in await store.resources.list_resources() if is_nightly else ():
             is_new = resource.kind == "template" and resource.name not in known and not resource.is_deleting
-            if is_new and any(each.volumes for each in await self._store.instances.list(app=resource.name)):
+            if is_new and any(each.volumes for each in await store.instances.list(app=resource.name)):
                 nightly = build_nightly_schedule(resource.name, resource.project)
-                schedules.append(await policies.save_schedule(nightly, replace=False))
-        if time.monotonic() - self._synced_at > _FULL_SYNC_INTERVAL_S:
-            self._synced_at = time.monotonic()
-            self._schedules.forget()
-        await self._schedules.apply(schedules)
+                schedules.append(await store.backup_policies.save_schedule(nightly, replace=False))
+        await mirror.apply(
+            {SCHEDULE_ID_PREFIX + each.app: _build_workflow(each) for each in schedules if each.enabled}
+        )
+        return IDLE_S
+
+    return Controller("backup-schedules", reconcile, scope="store", interval_s=_INTERVAL_S, wake_on={"app", "backup"})
+
+
+def _build_workflow(schedule: BackupSchedule) -> ScheduledWorkflow:
+    spec = ScheduleSpec(intervals=[ScheduleIntervalSpec(every=schedule.interval, offset=schedule.offset)])
+    # After an outage, only the latest of the missed backups is made.
+    policy = SchedulePolicy(overlap=ScheduleOverlapPolicy.SKIP, catchup_window=schedule.interval)
+    return ScheduledWorkflow(SCHEDULED_WORKFLOW, ScheduledBackupRequest(app=schedule.app), spec, policy)

@@ -15,7 +15,6 @@ from activities.groups import notify_group_workflow
 from activities.leases import notify_lease_workflow
 from activities.node_selection import NodeSelector, multi_node_selector, standalone_node_selector
 from activities.watches import WatchActivities
-from iarnet.apps.retention.pruner import Pruner
 from iarnet.config.settings import Settings
 from iarnet.federation.groups.service import GroupService
 from iarnet.models.provider import LOCAL_CLUSTER_ID
@@ -56,7 +55,6 @@ class NodeAdapters(LocalAdapters):
     watches: WatchActivities
     firewall: FirewallController
     select_node: NodeSelector
-    pruner: Pruner
 
 
 async def open_node_adapters(
@@ -106,7 +104,6 @@ async def open_node_adapters(
 
     watches = WatchActivities(store, providers, monitors, client, clock)
     select_node = multi_node_selector(node, store, clock) if settings.shares_store else standalone_node_selector(node)
-    retention = settings.retention.to_policy()
     return NodeAdapters(
         **vars(local),
         client=client,
@@ -121,7 +118,6 @@ async def open_node_adapters(
         watches=watches,
         firewall=FirewallController(store, providers, local.gateways, local_id, watches.start_change),
         select_node=select_node,
-        pruner=Pruner(retention, store=store, providers=providers, sources=local.sources, node=node, clock=clock),
     )
 
 

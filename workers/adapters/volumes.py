@@ -7,7 +7,7 @@ from temporalio.client import Client
 from activities.open_runs import is_run_open
 from iarnet.data.volumes.lifecycle import VolumeHelpers
 from iarnet.data.volumes.moves import VolumeMover
-from iarnet.runtime.controllers import Controller
+from iarnet.runtime.controllers import IDLE_S, Controller
 
 _INTERVAL_S = 10.0
 
@@ -15,8 +15,9 @@ _INTERVAL_S = 10.0
 def create_volume_janitor(helpers: VolumeHelpers, mover: VolumeMover, client: Client, node: str) -> Controller:
     """Return the controller that removes abandoned helpers and unused copies from the providers of `node`."""
 
-    async def clean_up() -> None:
-        await helpers.remove_abandoned(node, partial(is_run_open, client))
-        await mover.end_abandoned(node, partial(is_run_open, client))
+    async def clean_up() -> float | None:
+        has_helpers = await helpers.remove_abandoned(node, partial(is_run_open, client))
+        has_moves = await mover.end_abandoned(node, partial(is_run_open, client))
+        return None if has_helpers or has_moves else IDLE_S
 
-    return Controller("volume-cleanup", clean_up, scope="process", interval_s=_INTERVAL_S)
+    return Controller("volume-cleanup", clean_up, scope="process", interval_s=_INTERVAL_S, wake_on={"app", "backup"})

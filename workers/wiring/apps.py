@@ -1,6 +1,5 @@
 """Wiring of `iarnet.apps`."""
 
-from contextlib import AsyncExitStack
 from functools import partial
 
 from activities.certificates import ensure_certificate_watch
@@ -12,9 +11,9 @@ from iarnet.apps.environments.preview_controller import PreviewController
 from iarnet.apps.environments.preview_triggers import PreviewTriggers
 from iarnet.apps.push.dispatcher import PushDispatcher
 from iarnet.apps.push.poller import RepositoryPoller
-from iarnet.apps.retention.janitor import run_retention_janitor
+from iarnet.apps.retention.pruner import Pruner
 from workers.adapters.node import NodeAdapters
-from workers.process.grpc_server import run_in_background
+from workers.adapters.prune_schedules import create_retention_controller
 from workers.wiring.base import Wiring
 
 
@@ -27,25 +26,21 @@ def wire_apps(node: NodeAdapters) -> Wiring:
     )
     rollouts = RolloutActivities(store, node.gateway, client, clock)
     triggers, starter = PreviewTriggers(store, sources, clock), node.watches.changes
+    policy, name = node.settings.retention.to_policy(), node.settings.node_name
+    pruner = Pruner(policy, store=store, providers=node.providers, sources=sources, node=name, clock=clock)
     return Wiring(
         shared=[
             *(records.begin_change, records.plan_retry, records.get_analyzed_commit, records.finish_change),
             *(rollouts.wake_rollout, rollouts.get_final_revision, rollouts.report_rollout_problem),
         ],
-        node_local=[rollouts.analyze_rollout, RetentionActivities(node.pruner).prune_node],
+        node_local=[rollouts.analyze_rollout, RetentionActivities(pruner).prune_node],
         controllers={
             "recovered": [
                 AutoscalingController(store, starter.converge, clock).controller,
-                PreviewController(store, node.providers, starter, node.settings.node_name, clock).controller,
+                PreviewController(store, node.providers, starter, name, clock).controller,
                 PushDispatcher(store, sources, starter, clock, [triggers.handle_event]).controller,
                 RepositoryPoller(store, sources, clock, [triggers.poll]).controller,
+                create_retention_controller(node.settings, pruner, store, client, clock),
             ]
         },
     )
-
-
-async def start_retention(stack: AsyncExitStack, node: NodeAdapters) -> None:
-    """Prune automatically until `stack` closes, if that is enabled."""
-    if node.settings.retention.automatic:
-        pruning = run_retention_janitor(node.pruner, node.store, node.settings.retention.images)
-        await stack.enter_async_context(run_in_background(pruning, "retention"))

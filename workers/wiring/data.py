@@ -8,6 +8,7 @@ from activities.moves import MoveActivities
 from activities.open_runs import is_run_open
 from activities.resources import ResourceActivities
 from activities.restores import RestoreActivities
+from activities.retention import BackupPurgeActivities
 from activities.startup.failure_logs import attach_failure_logs
 from iarnet.data.backups.janitor import BackupJanitor
 from iarnet.data.backups.restorer import Restorer
@@ -16,14 +17,12 @@ from iarnet.data.backups.writer import BackupWriter
 from iarnet.data.resources.monitor import ResourceMonitor
 from iarnet.data.volumes.lifecycle import VolumeHelpers
 from iarnet.data.volumes.moves import VolumeMover
-from iarnet.runtime.controllers import Controller
-from workers.adapters.backups import BackupScheduleSync
+from workers.adapters.backups import create_backup_schedule_controller
 from workers.adapters.node import NodeAdapters
+from workers.adapters.prune_schedules import create_purge_controller
 from workers.adapters.volumes import create_volume_janitor
 from workers.recovery.missing_workflows import resume_lost_rotations
 from workers.wiring.base import Wiring
-
-_CLEANUP_S = 5.0
 
 
 def wire_data(node: NodeAdapters) -> Wiring:
@@ -75,6 +74,7 @@ def wire_data(node: NodeAdapters) -> Wiring:
         node_local=[
             *moves.node_local,
             *(backups.check_backup_target, backups.save_backup_part, backups.open_backup_target),
+            BackupPurgeActivities(janitor, name).purge_backups,
             *(restores.stage_restore, restores.check_previous_backup, restores.remove_scratch),
             *(restores.replace_volumes, restores.revert_volumes),
             *(bindings.copy_binding_data, bindings.switch_password),
@@ -86,9 +86,9 @@ def wire_data(node: NodeAdapters) -> Wiring:
         controllers={
             "recovered": [
                 create_volume_janitor(helpers, mover, node.client, name),
-                BackupScheduleSync(store, node.client, is_nightly=settings.backups.nightly).controller,
-                Controller("abandoned-backups", janitor.close_abandoned, scope="process", interval_s=_CLEANUP_S),
-                Controller("deleted-backups", janitor.purge_deleted, scope="process", interval_s=_CLEANUP_S),
+                create_backup_schedule_controller(store, node.client, is_nightly=settings.backups.nightly),
+                janitor.controller,
+                create_purge_controller(janitor, node.client, name),
             ],
             "api": [monitor.create_controller(settings.resources.check_interval_s)],
         },

@@ -11,14 +11,19 @@ from iarnet.errors import IarnetError, ProviderUnavailable
 from iarnet.models.app import App
 from iarnet.models.image import find_image_app
 from iarnet.models.provider import ProviderState
-from iarnet.models.retention import PrunedItem, PruneProblem, PruneReport, RetentionPolicy, StoredImage
+from iarnet.models.retention import (
+    MAX_PRUNED_ITEMS,
+    PrunedItem,
+    PruneProblem,
+    PruneReport,
+    RetentionPolicy,
+    StoredImage,
+)
 from iarnet.models.task import ACTIVE_STATES, WAITING_STATES
 from iarnet.providers.base import BuildCache, ImageRemoval, Providers
+from iarnet.runtime.local_health import loop_time
 from iarnet.sources.base import CommitPruning
 from iarnet.store.base import Clock, Store
-
-# Keeps a report within the size limit of a workflow's result.
-_MAX_ITEMS = 2000
 
 
 @dataclass
@@ -44,7 +49,8 @@ class _Pass:
 class Pruner:
     """Applies a retention policy to the providers, the Git sources and the store of the node `node`.
 
-    Every step is idempotent, and an interrupted pass is completed by the next one.
+    Every step is idempotent, and an interrupted pass is completed by the next one. `image_duration_s` is how long
+    the last pass took for the images.
     """
 
     def __init__(
@@ -64,24 +70,26 @@ class Pruner:
         self._node = node
         self._clock = clock
         self._lock = asyncio.Lock()
+        self.image_duration_s = 0.0
 
     async def prune(self, *, dry_run: bool = False, only_images: bool = False) -> PruneReport:
         """Remove what has expired. A provider or an application that fails is reported, and the others continue."""
         async with self._lock:
-            state = _Pass(dry_run)
+            state, started_at = _Pass(dry_run), loop_time()
             histories = [await self._retain_app(state, app) for app in await self._store.apps.list()]
             for provider in await self._store.providers.list_states():
                 if provider.info.home == self._node and provider.info.runs_containers and not provider.is_advertised:
                     with state.report_problems(provider.info.id):
                         await self._prune_provider(state, provider, histories)
+            self.image_duration_s = loop_time() - started_at
             # Last, because an image without a label is recognized by its revision.
             for history in () if only_images else histories:
                 with state.report_problems(history.app.name):
                     await self._prune_history(state, history)
         return PruneReport(
             node=self._node,
-            items=tuple(state.items[:_MAX_ITEMS]),
-            omitted=len(state.items[_MAX_ITEMS:]),
+            items=tuple(state.items[:MAX_PRUNED_ITEMS]),
+            omitted=len(state.items[MAX_PRUNED_ITEMS:]),
             busy_apps=tuple(sorted(state.busy_apps)),
             problems=tuple(state.problems),
         )

@@ -2,8 +2,7 @@
 
 from collections import defaultdict
 from collections.abc import Sequence
-from dataclasses import dataclass, field
-from datetime import datetime, timedelta
+from dataclasses import dataclass
 
 import structlog
 
@@ -15,9 +14,11 @@ from iarnet.errors import IarnetError, NotFound
 from iarnet.models.backup import Backup, Restore
 from iarnet.models.change_lock import change_workflow_id
 from iarnet.models.deployment import DeploymentFailure
+from iarnet.models.retention import MAX_PRUNED_ITEMS, PrunedItem, PruneProblem, PruneReport
+from iarnet.runtime.controllers import IDLE_S, Controller
 from iarnet.store.base import Clock, Store
 
-_RETRY_DELAY = timedelta(minutes=10)
+_INTERVAL_S = 5.0
 
 log = structlog.get_logger()
 
@@ -31,16 +32,24 @@ class BackupJanitor:
     restorer: Restorer
     is_open: IsRunOpen
     clock: Clock
-    _retry_at: dict[str, datetime] = field(default_factory=dict)
 
-    async def close_abandoned(self) -> None:
+    @property
+    def controller(self) -> Controller:
+        """The controller that cleans up after terminated runs."""
+        return Controller(
+            "abandoned-backups", self.close_abandoned, scope="process", interval_s=_INTERVAL_S, wake_on={"backup"}
+        )
+
+    async def close_abandoned(self) -> float | None:
         """Fail the backups and restores whose runs have ended, and remove scratch volumes that are left."""
-        for backup in await self.store.backups.list_backups(status="running"):
+        backups = await self.store.backups.list_backups(status="running")
+        for backup in backups:
             if not await self.is_open(change_workflow_id(backup.app), backup.run_id):
                 await finish_backup(self.store, backup.id, _describe_termination(None), self.clock())
-        for restore in await self.store.backups.list_restores(is_open=True):
-            is_settled = restore.status != "running" and not restore.scratch_providers
-            if is_settled or await self.is_open(change_workflow_id(restore.app), restore.run_id):
+        restores = await self.store.backups.list_restores(is_open=True)
+        unsettled = [each for each in restores if each.status == "running" or each.scratch_providers]
+        for restore in unsettled:
+            if await self.is_open(change_workflow_id(restore.app), restore.run_id):
                 continue
             await finish_restore(self.store, restore.id, _describe_termination(restore), self.clock())
             known = {state.info.id for state in await self.store.providers.list_states()}
@@ -49,23 +58,32 @@ class BackupJanitor:
                 await self.restorer.remove_scratch(restore.model_copy(update={"scratch_providers": providers}))
             except IarnetError as error:
                 log.debug("scratch volumes not removed", restore=restore.id, problem=error.message)
+        return None if backups or unsettled else IDLE_S
 
-    async def purge_deleted(self) -> None:
-        """Remove the data of the backups with the status `deleting`, and then their records."""
+    async def select_purgeable(self, backups: Sequence[Backup]) -> list[Backup]:
+        """Return the deleted `backups` that have no data, or whose target is idle."""
+        busy = {key for key in {(each.project, each.target) for each in backups} if await self._is_busy(*key)}
+        return [each for each in backups if not each.repository_id or (each.project, each.target) not in busy]
+
+    async def purge_deleted(self, node: str, *, dry_run: bool) -> PruneReport:
+        """Remove the data of the backups with the status `deleting`, and then their records. Report it as `node`."""
         groups: dict[tuple[str, str, str], list[Backup]] = defaultdict(list)
-        for backup in await self.store.backups.list_backups(status="deleting"):
-            if not backup.repository_id:
-                await self.store.backups.delete(backup.id)
-            elif not backup.failure or self._retry_at.get(backup.repository_id, self.clock()) <= self.clock():
-                groups[backup.project, backup.target, backup.repository_id].append(backup)
-        for (project, target, repository_id), backups in groups.items():
-            if await self._is_busy(project, target):
-                continue
+        # A target that has failed before may take long to fail again, so it comes last.
+        for backup in sorted(await self.store.backups.list_backups(status="deleting"), key=lambda b: bool(b.failure)):
+            groups[backup.project, backup.target, backup.repository_id].append(backup)
+        items: list[PrunedItem] = []
+        problems = []
+        for (_, target, _), group in groups.items():
+            backups = await self.select_purgeable(group)
             try:
-                await self._purge(backups)
+                if backups and not dry_run:
+                    await self._purge(backups)
+                items += [PrunedItem(kind="backup", app=each.app, name=each.id) for each in backups]
             except IarnetError as error:
-                self._retry_at[repository_id] = self.clock() + _RETRY_DELAY
                 await self._record_failure(backups, error)
+                problems.append(PruneProblem(code=error.code, where=target, message=error.message, hint=error.hint))
+        listed, omitted = items[:MAX_PRUNED_ITEMS], items[MAX_PRUNED_ITEMS:]
+        return PruneReport(node=node, items=tuple(listed), omitted=len(omitted), problems=tuple(problems))
 
     async def _is_busy(self, project: str, target: str) -> bool:
         """Check for work that would have to wait for the exclusive lock, perhaps with a component stopped."""
@@ -75,9 +93,10 @@ class BackupJanitor:
         return any(each.target == target for each in running) or any(each.status == "running" for each in restores)
 
     async def _purge(self, backups: Sequence[Backup]) -> None:
-        repository = await self.targets.open_for_reading(backups[0])
-        # The tags also find the snapshots of attempts that were interrupted.
-        await repository.delete(await repository.list_snapshots([backup.tag for backup in backups]))
+        if backups[0].repository_id:
+            repository = await self.targets.open_for_reading(backups[0])
+            # The tags also find the snapshots of attempts that were interrupted.
+            await repository.delete(await repository.list_snapshots([backup.tag for backup in backups]))
         for backup in backups:
             await self.store.backups.delete(backup.id)
 

@@ -132,13 +132,14 @@ class VolumeHelpers:
                 await provider.remove_managed_object(each, epoch)
         await self._store.volumes.delete(app, provider_id, keys)
 
-    async def remove_abandoned(self, node: str, is_open: IsRunOpen) -> None:
-        """Remove the helpers of runs that have ended, on the reachable providers whose home is `node`."""
+    async def remove_abandoned(self, node: str, is_open: IsRunOpen) -> bool:
+        """Remove the helpers of ended runs from the reachable providers of `node`. Return False if no run has one."""
         if helpers := await self._store.volume_helpers.list_helpers():
             own = await self.list_own_providers(node)
             for helper in helpers:
                 if helper.provider_id in own and not await is_open(helper.workflow_id, helper.run_id):
                     await self._try_remove(helper)
+        return bool(helpers)
 
     async def list_own_providers(self, node: str) -> set[str]:
         """Return the IDs of the reachable providers whose home is `node`."""

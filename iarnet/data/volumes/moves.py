@@ -207,13 +207,16 @@ class VolumeMover:
 
         await self._store.moves.update(finish.move_id, change)
 
-    async def end_abandoned(self, node: str, is_open: IsRunOpen) -> None:
-        """End the moves whose workflow is gone, and delete their unused copies on the providers of `node`."""
-        for move in await self._store.moves.list_moves(only_open=True):
-            has_leftovers = bool(move.spare_copy) and not move.keeps_spare_copy
-            if (move.status != "running" and not has_leftovers) or await is_open(
-                change_workflow_id(move.app), move.run_id
-            ):
+    async def end_abandoned(self, node: str, is_open: IsRunOpen) -> bool:
+        """End the moves whose workflow is gone, and delete their unused copies on the providers of `node`.
+
+        Returns:
+            Whether any move was running or had such a copy.
+        """
+        moves = await self._store.moves.list_moves(only_open=True)
+        unsettled = [m for m in moves if m.status == "running" or (m.spare_copy and not m.keeps_spare_copy)]
+        for move in unsettled:
+            if await is_open(change_workflow_id(move.app), move.run_id):
                 continue
             # A running change, such as the recovery from this move, would store the move's revision again.
             if (
@@ -229,6 +232,7 @@ class VolumeMover:
                     await self._delete_unused_copy(await self._store.moves.get(move.id))
                 except IarnetError as error:
                     log.warning("unused copy not deleted", move=move.id, problem=error.message)
+        return bool(unsettled)
 
     async def _allow_target(self, state: MoveState, plan: MovePlan, move: Move) -> None:
         """Widen the running revision's constraints first, so that any recovery finds a valid placement."""

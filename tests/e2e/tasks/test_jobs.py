@@ -77,7 +77,8 @@ def list_runs(node: NodeProcess, app: str) -> list[dict[str, Any]]:
 
 
 def list_schedule_ids(node: NodeProcess) -> set[str]:
-    return {each["scheduleId"] for each in node.temporal("schedule", "list", "--output", "json").json}
+    listed = node.temporal("schedule", "list", "--output", "json").json
+    return {each["scheduleId"] for each in listed if not each["scheduleId"].startswith("prune.")}
 
 
 def list_engine_objects(node: NodeProcess, app: str) -> list[str]:
