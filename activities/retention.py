@@ -5,7 +5,7 @@ from temporalio import activity
 from activities.heartbeat import auto_heartbeat
 from iarnet.apps.retention.pruner import Pruner
 from iarnet.data.backups.janitor import BackupJanitor
-from iarnet.models.retention import PruneReport, PruneRequest
+from iarnet.models.retention import PruneReport, PruneRequest, PurgeReport
 
 
 class RetentionActivities:
@@ -32,7 +32,7 @@ class BackupPurgeActivities:
         self._node = node
 
     @activity.defn
-    async def purge_backups(self, request: PruneRequest) -> PruneReport:
+    async def purge_backups(self, request: PruneRequest) -> PurgeReport:
         """Remove the data of deleted backups or, in a dry run, list them."""
         async with auto_heartbeat():
             return await self._janitor.purge_deleted(self._node, dry_run=request.dry_run)

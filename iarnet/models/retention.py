@@ -11,7 +11,7 @@ from iarnet.models.plan import ChangeCause
 MAX_PRUNED_ITEMS = 2000
 """Keeps a report within the size limit of a workflow's result."""
 
-PrunedKind = Literal["image", "build-cache", "commit", "revision", "deployment", "import", "event", "backup"]
+PrunedKind = Literal["image", "build-cache", "commit", "revision", "deployment", "import", "event"]
 PruneScope = Literal["retention", "images", "backups"]
 """All that the retention policy covers, only its images and build cache, or the data of deleted backups."""
 
@@ -77,7 +77,7 @@ class PruneRequest(WorkflowRequest):
 
 
 class PrunedItem(Value):
-    """One image or backup, or `count` objects of another kind. An image's size includes the layers that it shares."""
+    """One image, or `count` objects of another kind. An image's size includes the layers that it shares."""
 
     kind: PrunedKind
     provider_id: str = Field(default="", examples=["local-docker"])
@@ -108,3 +108,9 @@ class PruneReport(Value):
     omitted: int = 0
     busy_apps: tuple[str, ...] = ()
     problems: tuple[PruneProblem, ...] = ()
+
+
+class PurgeReport(PruneReport):
+    """The report for the scope `backups`, which lists the IDs of `backups` instead of `items`."""
+
+    backups: tuple[str, ...] = ()

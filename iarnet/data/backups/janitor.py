@@ -14,7 +14,7 @@ from iarnet.errors import IarnetError, NotFound
 from iarnet.models.backup import Backup, Restore
 from iarnet.models.change_lock import change_workflow_id
 from iarnet.models.deployment import DeploymentFailure
-from iarnet.models.retention import MAX_PRUNED_ITEMS, PrunedItem, PruneProblem, PruneReport
+from iarnet.models.retention import MAX_PRUNED_ITEMS, PruneProblem, PurgeReport
 from iarnet.runtime.controllers import IDLE_S, Controller
 from iarnet.store.base import Clock, Store
 
@@ -65,25 +65,25 @@ class BackupJanitor:
         busy = {key for key in {(each.project, each.target) for each in backups} if await self._is_busy(*key)}
         return [each for each in backups if not each.repository_id or (each.project, each.target) not in busy]
 
-    async def purge_deleted(self, node: str, *, dry_run: bool) -> PruneReport:
+    async def purge_deleted(self, node: str, *, dry_run: bool) -> PurgeReport:
         """Remove the data of the backups with the status `deleting`, and then their records. Report it as `node`."""
         groups: dict[tuple[str, str, str], list[Backup]] = defaultdict(list)
         # A target that has failed before may take long to fail again, so it comes last.
         for backup in sorted(await self.store.backups.list_backups(status="deleting"), key=lambda b: bool(b.failure)):
             groups[backup.project, backup.target, backup.repository_id].append(backup)
-        items: list[PrunedItem] = []
+        ids: list[str] = []
         problems = []
         for (_, target, _), group in groups.items():
             backups = await self.select_purgeable(group)
             try:
                 if backups and not dry_run:
                     await self._purge(backups)
-                items += [PrunedItem(kind="backup", app=each.app, name=each.id) for each in backups]
+                ids += [each.id for each in backups]
             except IarnetError as error:
                 await self._record_failure(backups, error)
                 problems.append(PruneProblem(code=error.code, where=target, message=error.message, hint=error.hint))
-        listed, omitted = items[:MAX_PRUNED_ITEMS], items[MAX_PRUNED_ITEMS:]
-        return PruneReport(node=node, items=tuple(listed), omitted=len(omitted), problems=tuple(problems))
+        listed, omitted = ids[:MAX_PRUNED_ITEMS], ids[MAX_PRUNED_ITEMS:]
+        return PurgeReport(node=node, backups=tuple(listed), omitted=len(omitted), problems=tuple(problems))
 
     async def _is_busy(self, project: str, target: str) -> bool:
         """Check for work that would have to wait for the exclusive lock, perhaps with a component stopped."""

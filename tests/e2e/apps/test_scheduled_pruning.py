@@ -24,8 +24,8 @@ def list_reports(node: NodeProcess, scope: str) -> list[Any]:
 
 
 def test_automatic_removals_have_a_history(tmp_path: Path, docker_url: str, repositories: Path) -> None:
-    def list_removed(scope: str, kind: str) -> list[str]:
-        return [item["name"] for each in list_reports(node, scope) for item in each["items"] if item["kind"] == kind]
+    def list_removed(scope: str, key: str) -> list[Any]:
+        return [item for report in list_reports(node, scope) for item in report[key]]
 
     def trigger(scope: str) -> int:
         return node.temporal("schedule", "trigger", "--schedule-id", f"prune.{scope}.{node.name}").code
@@ -36,7 +36,8 @@ def test_automatic_removals_have_a_history(tmp_path: Path, docker_url: str, repo
         for version in range(3):
             source.write("Dockerfile", f'FROM {IMAGE}\nENV V={node.name}-{version}\nCMD ["sleep", "900"]\n').commit()
             node.ok("deploy", source.url, "--name", "attic")
-        assert len(until(lambda: list_removed("images", "image"), "the oldest image is removed", 120)) == 1
+        removed = until(lambda: list_removed("images", "items"), "the oldest image is removed", 120)
+        assert [item["app"] for item in removed if item["kind"] == "image"] == ["attic"]
         assert trigger("retention") == 0
         until(lambda: list_reports(node, "retention"), "the hourly Schedule prunes the node", 120)
 
@@ -47,6 +48,8 @@ def test_automatic_removals_have_a_history(tmp_path: Path, docker_url: str, repo
         until(lambda: any(each["problems"] for each in list_reports(node, "backups")), "the removal fails", 120)
         (tmp_path / "unmounted").rename(tmp_path / "nas")
         trigger("backups")
-        assert until(lambda: list_removed("backups", "backup"), "the Schedule's next run removes it", 120) == [backup]
+        assert until(lambda: list_removed("backups", "backups"), "the Schedule's next run removes it", 120) == [
+            backup
+        ]
         assert list((tmp_path / "nas").glob("**/snapshots/*")) == []
         until(lambda: "prune.backups" not in node.temporal("schedule", "list").out, "the Schedule is deleted", 120)

@@ -16736,14 +16736,14 @@ export interface components {
         };
         /**
          * PrunedItem
-         * @description One image or backup, or `count` objects of another kind. An image's size includes the layers that it shares.
+         * @description One image, or `count` objects of another kind. An image's size includes the layers that it shares.
          */
         PrunedItem: {
             /**
              * Kind
              * @enum {string}
              */
-            kind: "image" | "build-cache" | "commit" | "revision" | "deployment" | "import" | "event" | "backup";
+            kind: "image" | "build-cache" | "commit" | "revision" | "deployment" | "import" | "event";
             /**
              * Provider Id
              * @default
