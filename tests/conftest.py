@@ -54,6 +54,8 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     config.hook.pytest_deselected(items=list(excluded))
     items[:] = [item for item in items if item not in excluded]
     items.sort(key=lambda item: item.nodeid.startswith("tests/unit/"))
+    if config.getoption("tier") == "journeys":  # the cluster uses CPU time until the run ends
+        items.sort(key=lambda item: "kubernetes_cluster" in getattr(item, "fixturenames", ()))
 
 
 def pytest_collection_finish() -> None:

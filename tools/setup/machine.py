@@ -40,6 +40,7 @@ def main() -> None:
     for name in ("images", "all"):
         command = commands.add_parser(name, help="engine and base images")
         command.add_argument("--tests", action="store_true", help="also the programs that `make test` needs")
+        command.add_argument("--journeys", action="store_true", help="also the programs that `make journeys` needs")
         command.add_argument("--all", action="store_true", help="also everything that `make test-all` needs")
         command.add_argument("--toolchains", action="store_true", help="also base images of more languages")
     arguments = parser.parse_args()
@@ -74,7 +75,7 @@ def main() -> None:
         if arguments.command == "cluster":
             packages.require_programs(packages.FOR_CLUSTER)
             return
-        is_for_tests = arguments.command != "engine-up" and (arguments.tests or arguments.all)
+        is_for_tests = arguments.command != "engine-up" and (arguments.tests or arguments.journeys or arguments.all)
         # About 200 MB, which are downloaded while the images build.
         download = background.submit(conda_programs.ensure_kubernetes) if is_for_tests else None
         host = engine.start_engine()
@@ -83,7 +84,9 @@ def main() -> None:
             return
         if arguments.command == "all" and not is_for_tests:
             packages.offer_programs(packages.FOR_BACKUPS)
-        if is_for_tests:
+        if arguments.journeys or arguments.all:
+            packages.require_programs(packages.FOR_JOURNEYS, packages.EXTRA_PATH)
+        if arguments.tests or arguments.all:
             packages.require_programs(packages.FOR_TESTS, packages.EXTRA_PATH)
             if arguments.all:
                 alertmanager.ensure_alertmanager()

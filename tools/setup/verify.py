@@ -25,7 +25,7 @@ CHECKS = (
     ("lint-imports", "--no-logo"),
     ("deptry", "--no-ansi", "."),
 )
-MACHINE_OPTIONS = {"test": ["--tests"], "journeys": ["--tests"], "test-all": ["--all"]}
+MACHINE_OPTIONS = {"test": ["--tests"], "journeys": ["--journeys"], "test-all": ["--all"]}
 
 
 def main() -> int:
@@ -99,7 +99,8 @@ def _run_tests(tier: str, arguments: Sequence[str]) -> int:
     color = ["--color=no"] if os.environ.get("CI") == "true" else []
     # The tests of a file share a node, so a file stays on one process. Unit tests are CPU-bound; the others wait a
     # lot, so a third process helps on two cores. A fourth causes timeouts. `ARGS="-n 0"` overrides this.
-    parallel = ["-n", "2" if tier == "quick" else "3", "--dist", "loadfile", "--no-loadscope-reorder"]
+    # A single journey fills two cores.
+    parallel = ["-n", {"quick": "2", "journeys": "0"}.get(tier, "3"), "--dist", "loadfile", "--no-loadscope-reorder"]
     options = ["-q", "-ra", "--durations=10", f"--tier={tier}", *parallel, *color]
     argv = [str(PROGRAMS / "python"), "-m", "pytest", *options, *arguments]
     # The tests restore SIGHUP, so under `nohup` only a session of their own protects them from a hangup. They end

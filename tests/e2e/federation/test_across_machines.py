@@ -1,6 +1,5 @@
 """Applications across three hosts with their own engines, one of them behind NAT, as in `make cluster`."""
 
-import asyncio
 import subprocess
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
@@ -14,10 +13,7 @@ import pytest
 from tests.support.node.busybox import application, server, worker
 from tests.support.node.cluster import ClusterNode, create_cluster, start_network, start_nodes, wait_for_convergence
 from tests.support.node.harness import until
-from tests.support.node.load import LoadResult, generate_load
-from tests.support.node.repository import example
 from tests.support.providers.docker_engine import IMAGE
-from tools.cluster import shop
 
 pytestmark = [pytest.mark.e2e, pytest.mark.slow]
 
@@ -47,15 +43,9 @@ class Nodes:
 
 
 @pytest.fixture(scope="module")
-def shop_url(tmp_path_factory: pytest.TempPathFactory) -> str:
-    return example("shop", tmp_path_factory.mktemp("repositories")).url
-
-
-@pytest.fixture(scope="module")
-def network(tmp_path_factory: pytest.TempPathFactory, docker_url: str, shop_url: str) -> Iterator[Nodes]:
+def network(tmp_path_factory: pytest.TempPathFactory, docker_url: str) -> Iterator[Nodes]:
     with create_cluster(tmp_path_factory.mktemp("nodes")) as cluster:
-        repository = Path(httpx.URL(shop_url).path)
-        images = [IMAGE, *asyncio.run(shop.build_images(repository, docker_url, {}, print))]
+        images = [IMAGE]
         settings = {
             "IARNET_SHARING__IMAGES": "*,iarnet/*",
             "IARNET_NETWORK__TRUST": "node1,node2,node3",
@@ -85,30 +75,6 @@ def nodes(network: Nodes) -> Nodes:
             node.restart_host()
     network.wait_for_providers()
     return network
-
-
-def test_shop_runs_on_all_nodes_and_updates_without_failed_requests(nodes: Nodes, shop_url: str) -> None:
-    controller = nodes.node1
-    controller.ok("deploy", shop_url, "--name", shop.APP, *(f"--set={each}" for each in shop.PLACEMENT))
-    expected = [["redis", "web"], ["api", "postgres"], ["api", "worker"]]
-    assert nodes.list_running(shop.APP) == expected
-    url = controller.address(shop.APP, "web")
-    until(lambda: all(controller.get(f"{url}/status", 40).json().values()), "an order passes through the shop")
-    before = controller.containers(shop.APP)
-
-    with send_requests(controller, url, "/api/products") as load:
-        until(lambda: load.count >= 20, "requests are answered")
-        controller.ok("deploy", shop.APP, "--set=api.env.RELEASE=2", "--set=web.env.RELEASE=2")
-        answered = load.count
-        until(lambda: load.count >= answered + 20, "the new instances answer")
-
-    assert load.failures == []
-    after = controller.containers(shop.APP)
-    assert {name for name in before if before[name].isdisjoint(after[name])} == {"api", "web"}
-    assert nodes.list_running(shop.APP) == expected
-    assert "Uvicorn running" in controller.ok("logs", shop.APP, "api").out
-    assert controller.ok("exec", shop.APP, "postgres", "--", "sh", "-c", "echo $POSTGRES_DB").out.strip() == "app"
-    delete(nodes, shop.APP)
 
 
 def test_node_behind_nat_deploys_to_the_others(nodes: Nodes, tmp_path: Path) -> None:
@@ -312,15 +278,6 @@ def fetch(client: ClusterNode, url: str) -> str | None:
         return client.get(url).text
     except httpx.TransportError:
         return None
-
-
-@contextmanager
-def send_requests(client: ClusterNode, url: str, path: str) -> Iterator[LoadResult]:
-    """Request a port of the client's own host until the block ends."""
-    with ExitStack() as stack:
-        with client.host.enter():  # the generator's thread stays on the host
-            load = stack.enter_context(generate_load(httpx.URL(url).port or 80, per_s=20, path=path))
-        yield load
 
 
 @contextmanager

@@ -12,9 +12,10 @@ import pytest
 
 from tests.support.node.harness import NodeProcess, until
 from tests.support.providers.docker_engine import exclusive_app_name, sweeping_client
+from tests.support.shop import RECOVERY_S, keep_ordering
 from workers.process.quickstart import CHECKOUT_DIR, Quickstart
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow, pytest.mark.timeout(1800)]
+pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.timeout(1800)]
 
 FENCE = re.compile(r"^```(\w*)\n(.*?)^```", re.MULTILINE | re.DOTALL)
 SEPARATOR = "=== next step ==="
@@ -65,14 +66,28 @@ def node(checkout: Path, docker_url: str) -> Iterator[NodeProcess]:
                 shutil.rmtree(checkout / large, ignore_errors=True)
 
 
-def test_commands_run_as_written_and_leave_nothing_running(checkout: Path, node: NodeProcess) -> None:
-    steps = read_steps(checkout / "docs" / "tutorial.md")
-    assert steps[0][0] == "make up\n"
+def test_tutorial(checkout: Path, node: NodeProcess) -> None:
+    first, *rest = read_steps(checkout / "docs" / "tutorial.md")
+    assert first[0] == "make up\n"
+    (url,) = re.findall(r"shop/web: +(\S+)", follow_steps([first], checkout, node))
+
+    # The reader tries the shop. Its worker crashes, and still no order is lost.
+    with keep_ordering(url), docker.APIClient(base_url=node.docker_url, version="auto") as engine:
+        engine.kill(*node.containers("shop")["worker"])
+        until(lambda: "worker was restarted" in node.ok("--json", "events", "shop").out, "the restart", RECOVERY_S)
+
+    follow_steps(rest, checkout, node)
+    until(lambda: not list_processes(checkout), f"nothing runs from the checkout: {list_processes(checkout)}")
+    assert list_engine_objects_of(node) == []
+
+
+def follow_steps(steps: list[tuple[str, list[str]]], checkout: Path, node: NodeProcess) -> str:
+    """Run the steps in one shell, compare their output with the page, and return it."""
     script = f"echo '{SEPARATOR}'\n".join(commands for commands, _ in steps)
     environment = {
         name: value
         for name, value in node.environment.items()
-        if not name.startswith(("IARNET_", "MAKE")) or name.removeprefix("IARNET_") in ISOLATION
+        if not name.startswith("IARNET_") or name.removeprefix("IARNET_") in ISOLATION
     }
 
     transcript = checkout.parent / "transcript.txt"
@@ -91,8 +106,7 @@ def test_commands_run_as_written_and_leave_nothing_running(checkout: Path, node:
     assert done.returncode == 0, f"{transcript.read_text()}\n{node.tail()}"
     for (commands, expected), output in zip(steps, transcript.read_text().split(SEPARATOR), strict=True):
         assert [line for line in expected if not is_shown(line, output)] == [], f"{commands}{output}"
-    until(lambda: not list_processes(checkout), f"nothing runs from the checkout: {list_processes(checkout)}")
-    assert list_engine_objects_of(node) == []
+    return transcript.read_text()
 
 
 def list_processes(checkout: Path) -> list[list[str]]:

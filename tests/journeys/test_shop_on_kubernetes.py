@@ -1,4 +1,4 @@
-"""The example shop on a registered cluster, from its Git URL to its deletion."""
+"""A team deploys the shop to its cluster, updates it and rolls it back under load, and loses the database's pod."""
 
 from collections.abc import Iterator
 from pathlib import Path
@@ -8,13 +8,14 @@ import pytest
 
 from iarnet.providers.kubernetes.names import OWNER_LABEL
 from tests.support.node.engine import list_engine_objects
-from tests.support.node.harness import HTTP, NodeProcess, run_node, until
+from tests.support.node.harness import HTTP, InstalledNode, NodeProcess, run_node, until
 from tests.support.node.kubernetes_node import CONTROLLERS, count_objects, list_objects
 from tests.support.node.load import generate_load
 from tests.support.node.repository import example
 from tests.support.providers.kubernetes_cluster import KubernetesCluster
+from tests.support.shop import assert_processed, keep_ordering
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
+pytestmark = [pytest.mark.e2e, pytest.mark.docker]
 
 APP = "cluster-shop"
 COMPONENTS = ("web", "api", "worker", "postgres", "redis")
@@ -26,16 +27,16 @@ def node(tmp_path: Path, docker_url: str, kube: KubernetesCluster) -> Iterator[N
     """Run a node that builds on its Docker engine, with the cluster as the provider `cluster`."""
     for image in ("postgres:15", "redis:7"):
         kube.push_image(image)
-    with run_node(tmp_path / "node", docker_url, IARNET_BUILDS__REGISTRY=kube.registry) as made:
+    with run_node(tmp_path / "node", docker_url, kind=InstalledNode, IARNET_BUILDS__REGISTRY=kube.registry) as made:
         kube.delete_later("namespace", f"--selector={OWNER_LABEL}={made.owner}")
         storage = f"--config-value=storage_class={kube.create_volumes(2)}"
         made.ok("providers", "add", "cluster", f"--kubeconfig={kube.kubeconfig}", storage)
         yield made
 
 
-@pytest.mark.timeout(900)
-def test_shop_life_cycle(node: NodeProcess, kube: KubernetesCluster, repositories: Path, docker_url: str) -> None:
-    source = example("shop", repositories)
+@pytest.mark.timeout(1800)
+def test_shop_on_kubernetes(node: NodeProcess, kube: KubernetesCluster, tmp_path: Path, docker_url: str) -> None:
+    source = example("shop", tmp_path)
     placement = [f"--set={component}.placement.provider=cluster" for component in COMPONENTS]
     node.ok("deploy", source.url, "--name", APP, *placement, timeout_s=600)
     assert count_objects(kube, node, APP, CONTROLLERS) == {
@@ -45,9 +46,8 @@ def test_shop_life_cycle(node: NodeProcess, kube: KubernetesCluster, repositorie
     url = httpx.URL(node.address(APP, "web"))
     assert url.port
     assert OLD_TITLE in HTTP.get(url).text
-    assert HTTP.get(url.join("/status")).status_code == 200
-    order = HTTP.post(url.join("/api/orders"), json={"product": 1}).json()["id"]
 
+    # A new commit and its rollback replace only what has changed, and no request fails.
     source.replace("web/page.js", OLD_TITLE, NEW_TITLE).replace(
         "api/main.py", '@app.get("/health")', '\n@app.get("/health")'
     )
@@ -64,13 +64,20 @@ def test_shop_life_cycle(node: NodeProcess, kube: KubernetesCluster, repositorie
         until(lambda: load.count > answered + 20, "the load continues after the rollback")
     assert load.failures == []
 
+    # The database's pod is deleted while customers order. Its successor has every confirmed order.
+    pods = (pod["metadata"] for pod in list_objects(kube, node, APP, "pods"))
+    (database,) = (pod for pod in pods if "postgres" in pod["name"])
+    with keep_ordering(str(url)) as orders:
+        kube.kubectl("delete", "pod", database["name"], f"--namespace={database['namespace']}", "--now")
+
+    # The orders also outlast a stop.
     node.ok("stop", APP)
     assert not count_objects(kube, node, APP, CONTROLLERS)
     # A stop waits until the pods have ended. The kubelet deletes their objects a moment later.
     assert {pod["status"]["phase"] for pod in list_objects(kube, node, APP, "pods")} <= {"Succeeded", "Failed"}
     until(lambda: not count_objects(kube, node, APP, "pods"), "the kubelet deletes the pods")
     node.ok("start", APP)
-    assert HTTP.get(f"{node.address(APP, 'web')}/api/orders/{order}").json()["id"] == order
+    assert_processed(node.address(APP, "web"), orders)
 
     node.ok("delete", APP, "--yes", "--delete-data")
     until(lambda: not count_objects(kube, node, APP), "nothing is left in the cluster", 120)
