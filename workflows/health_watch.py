@@ -64,6 +64,8 @@ class HealthWatch:
         self._pending: dict[str, ProviderEvent] = {e.instance.name: e for e in state.pending}
         self._unreachable: set[str] = set(state.lost)
         self._pending_change: ChangeRequest | None = state.heal
+        # Removed instances that only a change can recreate, with their events.
+        self._missing: dict[str, ProviderEvent] = {}
         self._failed_migrations = state.failed_migrations
         self._retries_migration = state.retries_migration
 
@@ -104,6 +106,8 @@ class HealthWatch:
             return
         self._holds.pop(hold.run_id, None)
         self._budgets.prune(workflow.time())
+        # The change may have recreated the missing instances, so look at them again before starting another.
+        self._pending, self._missing = self._missing | self._pending, {}
         if hold.is_failed_migration and self._unreachable and self._failed_migrations < _MAX_MIGRATION_RETRIES:
             self._failed_migrations += 1
             self._retries_migration = True
@@ -146,10 +150,15 @@ class HealthWatch:
 
     def _can_start_change(self) -> bool:
         return (
-            self._pending_change is not None
+            self._get_next_change() is not None
             and not self._holds
             and not self._tasks.keys() & {_START_CHANGE_TASK, _RETRY_DELAY_TASK}
         )
+
+    def _get_next_change(self) -> ChangeRequest | None:
+        if self._missing and not self._pending_change:
+            return ChangeRequest(app=self._app, cause="heal", fetch=False)
+        return self._pending_change
 
     def _needs_migration_timer(self) -> bool:
         return self._retries_migration and _MIGRATION_RETRY_TASK not in self._tasks
@@ -212,7 +221,7 @@ class HealthWatch:
             event = latest
             result = await self._restart(_restart_input(self._app, event))
             # An activity that completes despite cancellation does not raise in its caller, so check the flag.
-            if self._ended or await self._handle_result(event.instance.name, result):
+            if self._ended or await self._handle_result(event, result):
                 return
 
     async def _wait_for_restart(self, event: ProviderEvent) -> ProviderEvent | None:
@@ -264,15 +273,16 @@ class HealthWatch:
             self._backing_off.discard(name)
         return self._pending.pop(name, event)
 
-    async def _handle_result(self, name: str, result: RestartResult) -> bool:
+    async def _handle_result(self, event: ProviderEvent, result: RestartResult) -> bool:
         """Process a restart result and return whether to stop restarting.
 
         A crash-looping instance has recovered only if it is still healthy when its next restart is due.
         """
+        name = event.instance.name
         if result.outcome == "restarted":
             return not self._budgets.is_crash_looping(name)
         if result.outcome == "gone":
-            self._pending_change = self._pending_change or ChangeRequest(app=self._app, cause="heal", fetch=False)
+            self._missing[name] = event
         if result.outcome == "ignored":
             await self._handle_healthy(name)
         return result.outcome != "failed"
@@ -327,11 +337,11 @@ class HealthWatch:
 
     async def _start_change(self) -> None:
         """Start the pending healing change, or retry later if it cannot start now."""
-        request, self._pending_change = self._pending_change, None
-        assert request is not None, "called only when a change is pending"
-        if await self._try_start_change(request) or self._ended:
+        request, pending, missing = self._get_next_change(), self._pending_change, self._missing
+        self._pending_change, self._missing = None, {}
+        if request is None or await self._try_start_change(request) or self._ended:
             return
-        self._pending_change = self._pending_change or request
+        self._pending_change, self._missing = self._pending_change or pending, missing | self._missing
         # The delay is a separate task that does not block continue-as-new. Otherwise a change that never starts would
         # grow the history without bound.
         self._start_task(_RETRY_DELAY_TASK, partial(workflow.sleep, _CHANGE_RETRY_DELAY_S))
@@ -393,7 +403,7 @@ class HealthWatch:
             restarts=tuple(self._budgets),
             pending=tuple(self._pending.values()),
             lost=tuple(sorted(self._unreachable)),
-            heal=self._pending_change,
+            heal=self._get_next_change(),
             failed_migrations=self._failed_migrations,
             retries_migration=self._retries_migration,
         )

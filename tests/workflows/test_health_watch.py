@@ -218,6 +218,27 @@ async def test_retries_change_that_failed_to_start(client: Client) -> None:
         await until(lambda: fakes.changes == ["migrate", "migrate"])
 
 
+@pytest.mark.parametrize(("afterwards", "changes"), [("ignored", []), ("gone", ["heal"])])
+async def test_heals_after_a_change_only_what_is_still_missing(
+    client: Client, afterwards: Any, changes: list[str]
+) -> None:
+    outcomes = ["gone", afterwards]
+
+    async def restart(target: RestartInput) -> RestartResult:
+        return RestartResult(outcome=outcomes.pop(0))
+
+    fakes = FakeWatchActivities(restart)
+    async with run_watch(client, fakes) as handle, asyncio.timeout(60):
+        await handle.signal("hold", AutoRestartHold(run_id="r"))
+        await handle.signal("provider_events", died("web"))
+        while not (await handle.query("state"))["heal"]:
+            pass
+        await handle.signal("hold", AutoRestartHold(run_id="r", release=True))
+        await until(lambda: not outcomes and fakes.changes == changes)
+        assert (await handle.query("state"))["heal"] is None
+    assert fakes.changes == changes
+
+
 async def test_failed_node_lookup_counts_as_restart(client: Client) -> None:
     fakes = FakeWatchActivities(restart_succeeds, get_home_node=1)
     async with run_watch(client, fakes) as handle:

@@ -90,10 +90,9 @@ class Scenario:
 
     @property
     def deployments(self) -> list[tuple[str, str]]:
-        """Cause and result of each change, oldest first. A repeated heal that finds nothing to do is omitted."""
+        """Cause and result of each change, oldest first."""
         found = self.node.api("GET", f"/api/v1/apps/{APP}/deployments").json()["deployments"]
-        ended = [(d["cause"], (d["failure"] or {}).get("message") or d["status"]) for d in reversed(found)]
-        return [each for n, each in enumerate(ended) if each[0] != "heal" or ended[n - 1][0] != "heal"]
+        return [(d["cause"], (d["failure"] or {}).get("message") or d["status"]) for d in reversed(found)]
 
     @property
     def status(self) -> str:
@@ -189,21 +188,6 @@ def add_provider(scenario: Scenario) -> None:
 def has_ended(scenario: Scenario) -> bool:
     known = scenario.deployments
     return len(known) == len(scenario.causes) and known[-1][1] != "running"
-
-
-def is_healed(scenario: Scenario) -> bool:
-    """Also wait for a repeated heal, which would otherwise run during a later stage.
-
-    A restarted node reports the missing container again. If the first heal is still planning at that time, the health
-    watch requests a second one, and retries that request ten seconds later.
-    """
-    if not has_ended(scenario):
-        return False
-    query = ("workflow", "query", "--workflow-id", f"watch.{APP}", "--type", "state", "-o", "json")
-    if (done := scenario.node.temporal(*query)).code != 0:  # the node died, or its worker has not started yet
-        return False
-    state = done.json["queryResult"][0]
-    return state["heal"] is None and not state["pending"] and has_ended(scenario)
 
 
 def is_restarted(scenario: Scenario) -> bool:
@@ -323,7 +307,7 @@ STAGES = (
         serves("two"),
         ("instance.suspended", "instance.restarted", "restart_instance.done"),
     ),
-    Stage(remove_container, is_healed, serves("two"), ("start_change.done",)),
+    Stage(remove_container, has_ended, serves("two"), ("start_change.done",)),
     Stage(add_domain, is_domain_ready, serves("two"), ("key.stored", "certificate.recorded")),
     Stage(
         begin=lambda scenario: scenario.change("scale", {"replicas": {"web": MIN_BATCH_SIZE + 1}}),
