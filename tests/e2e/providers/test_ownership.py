@@ -88,9 +88,8 @@ def test_one_app_does_not_reach_another(running: NodeProcess, repositories: Path
     [network] = found["NetworkSettings"]["Networks"].values()
     for host in (network["IPAddress"], "web", found["Name"].lstrip("/")):
         assert run_in(engine, peer, "sh", "-c", f"echo | nc -w 3 {host} 8080")[0] == 0, f"{host} is right"
-        # Docker briefly lifts isolation whenever any network is created, so one success is tolerated.
-        exit_codes = (run_in(engine, spy, "sh", "-c", f"echo | nc -w 3 {host} 8080")[0] for _ in range(4))
-        assert any(code != 0 for code in exit_codes), host
+        exit_codes = [run_in(engine, spy, "sh", "-c", f"echo | nc -w 3 {host} 8080")[0] for _ in range(4)]
+        assert 0 not in exit_codes, f"{host} was reached; does the engine have the rule of decision 0069?"
 
 
 @pytest.mark.slow
