@@ -9,6 +9,7 @@ from tools.setup.shards import DURATIONS, MEASUREMENTS, parse_shard, split_files
 
 # Estimates for a test function without a recorded duration.
 _DEFAULT_S, _DEFAULT_SLOW_S = 0.1, 30.0
+_SHORT_FILE_S = 60
 
 
 class Shard:
@@ -29,9 +30,10 @@ class Shard:
             by_file[item.nodeid.partition("::")[0]].append(item)
         recorded = json.loads(DURATIONS.read_text())
         seconds = {file: _estimate_seconds(tests, recorded) for file, tests in by_file.items()}
-        items[:] = [
-            item for file in split_files(seconds, self._count)[self._number - 1] for item in by_file.pop(file)
-        ]
+        files = split_files(seconds, self._count)[self._number - 1]
+        # Short files stay in the order of their directories, which share fixtures.
+        files.sort(key=lambda file: (-max(seconds[file], _SHORT_FILE_S), file))
+        items[:] = [item for file in files for item in by_file.pop(file)]
         config.hook.pytest_deselected(items=[item for tests in by_file.values() for item in tests])
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:

@@ -23,13 +23,14 @@ def refuse(call: Call, command: str) -> str:
 
 def test_request_is_idempotent_and_bounds_its_members_until_it_is_released(call: Call) -> None:
     create = "allocations create -d -m 64Mi --cpu 1.25 --prefer-model llama --task-type inference --idempotency-key k"
+    tasks = [task["id"] for task in run(call, "tasks ls")["tasks"]]  # other files share the node
     allocation = run(call, f"{create} --duration 2h")
     id, held = allocation["allocation_id"], allocation["allocated_resources"]
     assert (allocation["status"], allocation["duration_secs"]) == ("pending", 7200)
     assert (held["cpu_cores"], held["memory_mb"], allocation["placement"]["data"]) == (1.25, 64, ["llama"])
     assert run(call, f"{create} --duration 2h")["allocation_id"] == id
     assert "different request" in refuse(call, f"{create} --duration 3h")
-    assert run(call, "tasks ls")["tasks"] == []
+    assert [task["id"] for task in run(call, "tasks ls")["tasks"]] == tasks
 
     assert "memory 256Mi requested, 64Mi allocated" in refuse(call, f"run -d --allocation {id} busybox")
     assert "placement does not apply" in refuse(call, f"run -d --allocation {id} --region far busybox")
