@@ -17,14 +17,24 @@ from pathlib import Path
 from typing import Any
 
 import httpx
+import psutil
 
 from iarnet.errors import IarnetError
 from tools.cluster import shop
 from tools.cluster.engines import ensure_template
 from tools.cluster.hosts import ClusterError, run_program
-from tools.cluster.supervisor import IARNET_EXECUTABLE, LOCK_FILE, TOPOLOGY_FILE, Node, Topology, remove_node_settings
+from tools.cluster.supervisor import (
+    IARNET_EXECUTABLE,
+    LOCK_FILE,
+    NODE_NAMES,
+    TOPOLOGY_FILE,
+    Node,
+    Topology,
+    remove_node_settings,
+)
 from tools.setup.paths import Stopwatch, exclusive_lock, print_progress
 from workers.process.quickstart import CHECKOUT_DIR, STATE_DIR, update_shop_repository
+from workers.temporal.embedded_server import find_temporal_processes
 
 _TIMEOUT_S = 180
 _DEPLOY_TIMEOUT_S = 900
@@ -124,6 +134,11 @@ class LocalCluster:
         if pid := self._find_supervisor():
             os.kill(pid, signal.SIGTERM)
             _wait_for(lambda: self._find_supervisor() is None, "the hosts to stop")
+        # A node's Temporal server has a network namespace of its own, so it does not end with the host.
+        for name in NODE_NAMES:
+            for process in find_temporal_processes(self.directory / name):
+                with suppress(psutil.NoSuchProcess):
+                    process.kill()
 
     def _find_supervisor(self) -> int | None:
         with (self.directory / LOCK_FILE).open() as lock:
