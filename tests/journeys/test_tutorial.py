@@ -69,7 +69,7 @@ def node(checkout: Path, docker_url: str) -> Iterator[NodeProcess]:
 def test_tutorial(checkout: Path, node: NodeProcess) -> None:
     first, *rest = read_steps(checkout / "docs" / "tutorial.md")
     assert first[0] == "make up\n"
-    (url,) = re.findall(r"shop/web: +(\S+)", follow_steps([first], checkout, node))
+    (url,) = re.findall(r"shop/web: +(http\S+)", follow_steps([first], checkout, node))
 
     # The reader tries the shop. Its worker crashes, and still no order is lost.
     with keep_ordering(url), docker.APIClient(base_url=node.docker_url, version="auto") as engine:

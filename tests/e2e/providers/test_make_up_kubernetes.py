@@ -24,7 +24,7 @@ def run(command: str, directory: Path, **variables: str) -> subprocess.Completed
 
 def assert_shop_works(done: subprocess.CompletedProcess[str]) -> str:
     assert done.returncode == 0, done.stdout + done.stderr
-    (url,) = re.findall(r"shop/web: +(\S+)", done.stdout)
+    (url,) = re.findall(r"shop/web: +(http\S+)", done.stdout)
     assert all(HTTP.get(f"{url}/status").json().values())
     return str(url)
 
