@@ -3,15 +3,18 @@
 import shutil
 import signal
 from collections.abc import Collection, Iterator, Mapping
-from contextlib import ExitStack, closing, contextmanager
+from contextlib import ExitStack, closing, contextmanager, suppress
 from pathlib import Path
 from typing import Any
+
+import psutil
 
 from tests.conftest import skip_missing
 from tests.support.node.harness import until
 from tests.support.node.hosts import Host, HostedNode, Internet, create_internet
 from tests.support.providers.docker_engine import IMAGE, engine_url
 from tools.cluster.engines import PROGRAMS, Engine, create_engine, ensure_template
+from workers.temporal.embedded_server import find_temporal_processes
 
 PEER_PORT = 50051
 
@@ -28,6 +31,9 @@ class ClusterNode(HostedNode):
         self.host.power_off()
         self.engine.kill()
         self.process.wait(10)
+        for process in find_temporal_processes(self.data):  # they are outside the host's network namespace
+            with suppress(psutil.NoSuchProcess):
+                process.kill()
 
     def restart_host(self) -> None:
         """Start the engine and the node after `kill_host`, with their data, and wait for the API."""

@@ -1,6 +1,5 @@
 """Firewall API: what it refuses, who may connect two applications, and when a rule counts as enforced."""
 
-import asyncio
 from collections.abc import AsyncIterator
 from typing import Any
 
@@ -11,6 +10,7 @@ from api.context import ApiContext
 from api.routes import firewall
 from iarnet.errors import GatewayUnavailable
 from iarnet.models.traffic import Service
+from iarnet.runtime.controllers import ControllerRunner
 from iarnet.traffic.firewall.controller import FirewallController
 from tests.support.users import add_user, bearer
 from tests.unit.api.conftest import GIT
@@ -41,10 +41,9 @@ async def gateway(shop: ApiContext) -> RecordingGateway:
 
 @pytest.fixture
 async def controller(shop: ApiContext, gateway: RecordingGateway) -> AsyncIterator[None]:
-    task = asyncio.create_task(FirewallController(shop.store, shop.providers, SingleGateway(gateway)).run())
-    yield
-    task.cancel()
-    await asyncio.wait([task])
+    firewall = FirewallController(shop.store, shop.providers, SingleGateway(gateway))
+    async with ControllerRunner(shop.store).run(firewall.controller):
+        yield
 
 
 @pytest.mark.usefixtures("controller")
