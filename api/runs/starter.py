@@ -114,8 +114,7 @@ class WorkflowStarter:
             holder = self._accepted(*error.where.split("/"))
             error.hint = f"Wait for it ({holder.url or holder.follow}), or cancel it with `iarnet cancel {app}`."
             raise
-        fault_injection.crash_if_fault_armed("run.started")
-        return self._accepted(change_workflow_id(app), run_id)
+        return self._report_start(change_workflow_id(app), run_id)
 
     async def _with_permissions(self, request: ChangeRequest) -> ChangeRequest:
         """Add what planning must know about the caller. A stored request that is repeated does not keep its own."""
@@ -231,8 +230,11 @@ class WorkflowStarter:
             request_eager_start=True,
             rpc_timeout=RPC_TIMEOUT,
         )
+        return self._report_start(handle.id, handle.result_run_id or "")
+
+    def _report_start(self, workflow_id: str, run_id: str) -> RunAccepted:
         fault_injection.crash_if_fault_armed("run.started")
-        return self._accepted(handle.id, handle.result_run_id or "")
+        return self._accepted(workflow_id, run_id)
 
 
 def import_workflow_id(app: str, ref: str) -> str:
