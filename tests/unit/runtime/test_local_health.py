@@ -2,6 +2,7 @@
 
 import asyncio
 import selectors
+import threading
 import time
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
@@ -77,10 +78,17 @@ class Machine:
             await sleep(100)
             return self.now, is_overloaded()
 
+        def simulate(owner: object, name: str, simulated: Callable[..., Any]) -> None:
+            # Other threads keep the real function, or their waits would advance the simulated time.
+            real, thread = getattr(owner, name), threading.get_ident()
+            patch.setattr(
+                owner, name, lambda *a, **k: (simulated if threading.get_ident() == thread else real)(*a, **k)
+            )
+
         with pytest.MonkeyPatch.context() as patch:
-            patch.setattr(time, "monotonic", lambda: self.now)
-            patch.setattr(time, "process_time", lambda: 0.0)
-            patch.setattr(selectors.DefaultSelector, "select", self.select)
+            simulate(time, "monotonic", lambda: self.now)
+            simulate(time, "process_time", lambda: 0.0)
+            simulate(selectors.DefaultSelector, "select", lambda _, timeout: self.select(timeout))
             with asyncio.Runner(loop_factory=NodeEventLoop) as runner:
                 return runner.run(run())
 
