@@ -13,7 +13,7 @@ import docker
 import requests
 
 from tests.support.node.harness import NodeProcess, until
-from tests.support.node.node_fork import exit_with_parent
+from tests.support.processes import bind_to_parent
 from tests.support.providers.docker_engine import IMAGE, engine_url, sweeping_client
 from tools.chaos.environments import RECOVERY_TIMEOUT_S, DockerEnvironment, is_provider_reachable
 from tools.chaos.process_faults import Fault, kill_node
@@ -88,9 +88,7 @@ class PrivateDockerd:
 
     def _launch(self, *argv: str) -> subprocess.Popen[bytes]:
         with (self._directory / "log").open("ab") as log:
-            return subprocess.Popen(
-                argv, stdin=subprocess.DEVNULL, stdout=log, stderr=log, preexec_fn=exit_with_parent
-            )
+            return subprocess.Popen(bind_to_parent(*argv), stdin=subprocess.DEVNULL, stdout=log, stderr=log)
 
     def _is_responding(self) -> bool:
         assert self._process

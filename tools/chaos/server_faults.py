@@ -17,8 +17,8 @@ from sqlalchemy import text
 from sqlalchemy.ext.asyncio import create_async_engine
 
 from tests.support.node.harness import until
-from tests.support.node.node_fork import exit_with_parent
 from tests.support.node.topology import Api, Worker, run_topology
+from tests.support.processes import bind_to_parent
 from tools.chaos import memory_provider
 from tools.chaos.environments import MemoryEnvironment
 from tools.chaos.node import PROVIDER_SOCKET_VARIABLE, READY_MESSAGE, run_api, run_worker
@@ -66,14 +66,13 @@ class SupervisedServer:
             return
         other_user = self._user if self._user != os.getuid() else None
         started = subprocess.Popen(
-            self._argv,
+            bind_to_parent(*self._argv),
             env=self._environ,
             cwd=self._cwd,
             user=other_user,
             stdin=subprocess.DEVNULL,
             stdout=subprocess.DEVNULL,
             stderr=subprocess.DEVNULL,
-            preexec_fn=exit_with_parent,
         )
         self._process = psutil.Process(started.pid)
 

@@ -127,7 +127,7 @@ class _Supervisor:
                 stderr=stderr_writer,
                 pass_fds=files,
                 start_new_session=True,
-                preexec_fn=self._confine,  # safe, because this process has one thread
+                preexec_fn=self._confine,  # noqa: PLW1509 (safe, because this process has one thread)
             )
         finally:
             for each in (stdout_writer, stderr_writer, *files):

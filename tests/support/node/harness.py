@@ -20,7 +20,7 @@ import psutil
 
 from tests.support.node import node_fork
 from tests.support.node.command_line import CommandResult, run_cli
-from tests.support.node.node_fork import exit_with_parent
+from tests.support.processes import bind_to_parent
 from tests.support.providers.docker_engine import sweeping_client
 from workers.temporal.embedded_server import TemporalSockets, find_temporal_processes, open_temporal_sockets
 
@@ -289,14 +289,13 @@ class InstalledNode(NodeProcess):
     def launch(self) -> Process:
         with self.log.open("ab") as log:
             return subprocess.Popen(
-                [PROGRAMS / "iarnet", self.command],
+                bind_to_parent(PROGRAMS / "iarnet", self.command),
                 env=self.environment,
                 cwd=self.directory,
                 stdin=subprocess.DEVNULL,
                 stdout=log,
                 stderr=log,
                 start_new_session=True,
-                preexec_fn=exit_with_parent,
             )
 
 

@@ -19,8 +19,8 @@ import yaml
 from tests.conftest import skip_missing
 from tests.support import postgres
 from tests.support.node.harness import PROGRAMS, NodeProcess, list_tls_options, until
-from tests.support.node.node_fork import exit_with_parent
 from tests.support.ports import find_free_port
+from tests.support.processes import bind_to_parent
 from tests.support.providers.docker_engine import sweeping_client
 
 ROOT = Path(__file__).parents[3]
@@ -213,12 +213,11 @@ def _running(
 ) -> Iterator[None]:
     with log.open("ab") as output:
         process = subprocess.Popen(
-            argv,
+            bind_to_parent(*argv),
             env=_environment(argv[0].parent, settings),
             stdin=subprocess.DEVNULL,
             stdout=output,
             stderr=output,
-            preexec_fn=exit_with_parent,
         )
 
     def answers() -> bool:

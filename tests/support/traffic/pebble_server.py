@@ -19,6 +19,7 @@ from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertex
 from iarnet.traffic.certificates.internal_ca import InternalCA
 from tests.conftest import skip_missing
 from tests.support.ports import find_free_port
+from tests.support.processes import bind_to_parent
 from tests.support.traffic.gateway_harness import WITHIN_S
 from workers.node import utc_now
 
@@ -155,9 +156,7 @@ async def _run_process(argv: list[Any], log: Path) -> AsyncIterator[None]:
     """Run a process with Pebble's random validation delay and authorization reuse turned off."""
     environment = os.environ | {"PEBBLE_VA_NOSLEEP": "1", "PEBBLE_AUTHZREUSE": "0"}
     with log.open("wb") as output:
-        # `setpriv` kills the process if the test run dies. `preexec_fn` would fork, which is unsafe with gRPC's
-        # threads.
-        bound = ("setpriv", "--pdeathsig", "KILL", *argv)
+        bound = bind_to_parent(*argv, signal="KILL")
         process = await asyncio.create_subprocess_exec(*bound, env=environment, stdout=output, stderr=output)
     try:
         yield

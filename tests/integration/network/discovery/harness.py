@@ -4,11 +4,9 @@ Every test has its own network namespace, so the servers use their standard port
 """
 
 import asyncio
-import ctypes
 import functools
 import json
 import os
-import signal
 import subprocess
 import sys
 import time
@@ -24,6 +22,7 @@ from iarnet.models.network import NodeInfo
 from iarnet.network.discovery import run_discovery
 from tests.conftest import skip_missing
 from tests.support.node.hosts import create_internet
+from tests.support.processes import bind_to_parent
 from tests.support.traffic.certificate_signer import Signer
 
 MACHINE = Path(__file__).parents[4] / "tools" / "setup" / "machine.py"
@@ -128,7 +127,7 @@ class Server:
         with self._log.open("ab") as log:
             environment = {"PATH": os.environ["PATH"], "HOME": str(self._log.parent)}
             self._process = subprocess.Popen(
-                self._argv, stdout=log, stderr=log, env=environment, preexec_fn=_die_with_parent
+                bind_to_parent(*self._argv, signal="KILL"), stdout=log, stderr=log, env=environment
             )
         if wait:
             self.wait_until_ready()
@@ -171,7 +170,3 @@ def write_tls_files(directory: Path) -> dict[str, str]:
     for name, content in contents.items():
         (directory / name).write_text(content)
     return {name: str(directory / name) for name in contents}
-
-
-def _die_with_parent() -> None:
-    ctypes.CDLL(None).prctl(1, signal.SIGKILL)  # PR_SET_PDEATHSIG
