@@ -2,6 +2,7 @@
 
 from temporalio import activity
 
+from activities.change_starter import check_automatic_change
 from activities.forced_kill import record_forced_kill
 from activities.heartbeat import auto_heartbeat
 from activities.instance_locks import InstanceLocks
@@ -36,9 +37,16 @@ class BackupActivities:
     """Activities of `BackupApp`, `ScheduledBackup` and `OpenBackupTarget`."""
 
     def __init__(
-        self, store: Store, targets: BackupTargets, writer: BackupWriter, catalog: ResourceCatalog, clock: Clock
+        self,
+        store: Store,
+        providers: Providers,
+        targets: BackupTargets,
+        writer: BackupWriter,
+        catalog: ResourceCatalog,
+        clock: Clock,
     ) -> None:
         self._store = store
+        self._providers = providers
         self._targets = targets
         self._writer = writer
         self._catalog = catalog
@@ -49,6 +57,8 @@ class BackupActivities:
     @activity.defn
     async def begin_backup(self, begin: BeginBackupInput) -> BackupPlan:
         """Check a request, record its backup, and return its parts."""
+        if begin.request.cause == "schedule":  # a copy of an outdated volume would displace good backups
+            await check_automatic_change(self._store, self._providers, begin.request.app, self._clock)
         run_id = activity.info().workflow_run_id or ""
         backup = await build_backup(self._store, begin.request, run_id=run_id, actor=begin.actor, now=self._clock())
         instances = await load_data_instances(self._store, self._catalog, backup.app)

@@ -51,7 +51,7 @@ def wire_data(node: NodeAdapters) -> Wiring:
         store=store, targets=targets, restorer=restorer, is_open=partial(is_run_open, node.client), clock=clock
     )
     writer = BackupWriter(store, providers, helpers, targets, catalog, name)
-    backups = BackupActivities(store, targets, writer, catalog, clock)
+    backups = BackupActivities(store, providers, targets, writer, catalog, clock)
     restores = RestoreActivities(store, restorer, catalog, clock)
 
     resources = ResourceActivities(store, secrets, catalog, clock)

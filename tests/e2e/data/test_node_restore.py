@@ -185,6 +185,11 @@ def test_component_that_moved_after_the_backup_never_starts_on_its_old_volume(
         until(lambda: hint in node.ok("events", "emigrant").out, "healing refuses the old volume", WITHIN_S)
         assert hint in " ".join(node.cli("deploy", "emigrant").err.split())
         assert (node.list_containers("emigrant", stopped=True), len(peer.list_containers("emigrant"))) == ([], 1)
+        node.ok("backups", "schedule", "emigrant", "--every", "744")
+        trigger = ("schedule", "trigger", "--schedule-id", "backup-schedule.emigrant")
+        until(lambda: node.temporal(*trigger).code == 0, "the Temporal Schedule exists")
+        until(lambda: "backup was missed" in node.ok("events", "emigrant").out, "the old volume is not backed up")
+        assert hint in node.ok("events", "emigrant").out.partition("backup was missed")[2]
 
         until(lambda: node.list_statuses() == {peer.name: "alive"}, "the peer is found again", WITHIN_S)
         node.ok("volumes", "confirm", "emigrant", "db", "--provider", peer.name)
