@@ -24,6 +24,7 @@ from tests.support.node.tasks import (
     wait_for_end,
     wait_for_output,
 )
+from tools.cluster.hosts import ClusterError
 
 pytestmark = [pytest.mark.e2e, pytest.mark.slow]
 
@@ -275,16 +276,29 @@ def get_reserved_mib(node: ClusterNode) -> int:
     return int(get_provider(node, "local-docker")["reserved"]["memory_bytes"]) // MIB
 
 
+def is_miscounted(node: ClusterNode, network: str) -> bool:
+    """Return whether the node has given up on a network. If so, check that no client could remove it.
+
+    Engines before 28.1 can miscount endpoints when a container starts while another exits (moby/moby#49736).
+    """
+    lines = node.log.read_text(errors="replace").splitlines()
+    if not any("stale endpoints" in line and f'"{network}"' in line for line in lines):
+        return False
+    version = node.engine.docker("version", "--format={{.Server.Version}}")
+    assert tuple(map(int, version.split(".")[:2])) < (28, 1)
+    if node.engine.docker("ps", "--all", "--quiet", f"--filter=network={network}"):
+        return False
+    with pytest.raises(ClusterError, match="active endpoints"):
+        node.engine.docker("network", "rm", network)
+    return True
+
+
 def wait_until_clean(nodes: Nodes) -> None:
     """Wait until no node has a container, network, lease or reservation."""
 
     def list_leftovers(node: ClusterNode) -> list[Any]:
         listing = node.engine.docker("network", "ls", "--format={{.Name}}", f"--filter=label=iarnet.app={TASK_APP}")
-        # Engine 20.10 sometimes miscounts endpoints, and then refuses to remove the network until it is restarted.
-        stale = "".join(
-            line for line in node.log.read_text(errors="replace").splitlines() if "stale endpoints" in line
-        )
-        networks = [name for name in listing.split() if f'"{name}"' not in stale]
+        networks = [name for name in listing.split() if not is_miscounted(node, name)]
         return [*node.list_containers(stopped=True), *networks, *list_leases(node)]
 
     for node in nodes:
