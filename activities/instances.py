@@ -24,6 +24,7 @@ from iarnet.models.instance import Instance, InstanceSpec, PortBinding
 from iarnet.models.traffic import PENDING_ADDRESS, Service
 from iarnet.monitoring.expected_events import EXPECTED_DEPLOY_EVENTS, EXPECTED_REMOVE_EVENTS, ExpectEvents
 from iarnet.monitoring.log_collector import AppLogCollector
+from iarnet.planning.completed_jobs import build_skipped_instance, compute_job_version
 from iarnet.providers.base import ImageSource, Provider, Providers
 from iarnet.providers.capabilities import (
     deliver_image,
@@ -111,6 +112,8 @@ class InstanceActivities:
             spec = spec.model_copy(update={"project": await get_app_project(self._store, spec.app)})
             await self._store.instances.record_intent(spec, provider.info.id, lease=spec.name)
             fault_injection.crash_if_fault_armed("instance.intended")
+            if op_input.operation.is_skipped:
+                return await self._skip_job(provider, spec)
             try:
                 await deliver_image(provider, self._images, spec.image, spec.image_pin, spec.project)
                 await self._firewall.prepare_start(provider, spec)
@@ -133,6 +136,8 @@ class InstanceActivities:
         assert spec is not None, "a ready operation carries its spec"
         provider = self._providers.get(op_input.operation.provider_id)
         async with auto_heartbeat():
+            if op_input.operation.is_skipped:
+                return await self._skip_job(provider, spec)
             try:
                 return await self._await_and_admit(op_input, provider, spec)
             except IarnetError as error:
@@ -185,6 +190,18 @@ class InstanceActivities:
             if operation.volumes:
                 await self._store.volumes.delete(op_input.app, operation.provider_id, operation.volumes)
 
+    async def _skip_job(self, provider: Provider, spec: InstanceSpec) -> Instance:
+        """Record a job as completed, so that status, backups and later plans treat it like one that has run."""
+        if (failed := await provider.inspect(spec.name)) and failed.app == spec.app:
+            async with self._handling(provider.info.id, spec.name, EXPECTED_REMOVE_EVENTS):
+                await provider.remove(spec.name, spec.epoch)
+        volumes = [
+            each.key for each in await self._store.volumes.list(spec.app) if each.provider_id == provider.info.id
+        ]
+        instance = build_skipped_instance(spec, provider.info.id, volumes)
+        await self._store.instances.record(instance)
+        return instance
+
     async def _record_notes(self, instance: Instance) -> None:
         subject = {"app": instance.app, "component": instance.component, "instance": instance.name}
         for note in instance.notes:
@@ -219,6 +236,8 @@ class InstanceActivities:
         fault_injection.crash_if_fault_armed("instance.ready")
         if instance != recorded:
             await self._store.instances.record(instance)
+        if spec.kind == "job" and spec.is_completed_by(instance):
+            await self._store.apps.record_job(spec.app, spec.component, compute_job_version(spec))
         if op_input.operation.until == "healthy" and not spec.is_completed_by(instance):
             is_served = spec.component in spec.gateway_hosts
             admitted = await _with_listening_ports(provider, instance) if is_served else instance

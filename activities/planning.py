@@ -48,6 +48,12 @@ from iarnet.models.plan import IrreversibleEffect, Operation, Plan
 from iarnet.models.pool import build_unknown_pool_error
 from iarnet.models.provider import ProviderState
 from iarnet.models.workflow_io import ChangeRequest, SelectProvidersRequest
+from iarnet.planning.completed_jobs import (
+    describe_skipped_jobs,
+    forget_skipped_jobs,
+    list_updated_jobs,
+    skip_completed_jobs,
+)
 from iarnet.planning.dependency_graph import dependency_closure
 from iarnet.planning.diff import DesiredInstance, InstanceDiffInput, diff_instances
 from iarnet.planning.image_pulls import add_image_pull_operations
@@ -151,7 +157,7 @@ class PlanningActivities:
                     await self._revisions.check_privileges(prepare, target.revision)
                     if record := find_needed_volume(unconfirmed, target.revision.components):
                         raise build_unconfirmed_volume_error(record)
-                    placed = await self._place(prepare, target.revision, snapshot, rollouts.components)
+                    placed = await self._place(prepare, target.revision, snapshot, rollouts)
                     if _moves_instance_name(target.revision, placed.placement, snapshot):
                         target = await self._revisions.renumber_target(target)
                     plan = await self._plan_deployment(prepare, target, placed, snapshot, rollouts)
@@ -267,13 +273,14 @@ class PlanningActivities:
             for provider_id, each in network.providers.items()
             for spec in each.specs
         ]
-        desired = [await self._omit_needless_build(each, snapshot) for each in desired]
+        desired = [await self._omit_needless_build(each, snapshot) for each in rollouts.name_instances(desired)]
         _check_name_conflicts(desired, await self._store.instances.list(names={each.spec.name for each in desired}))
         staging = await rollouts.stage(revision, desired, network)
+        runs_jobs = request.run_jobs and not prepare.compensation
         operations, kept = diff_instances(
             InstanceDiffInput(
                 desired=desired,
-                actual=staging.exclude_from(snapshot.actual),
+                actual=staging.exclude_from(forget_skipped_jobs(snapshot.actual) if runs_jobs else snapshot.actual),
                 edges=revision.edges,
                 old_edges=await self._old_edges(prepare, snapshot),
                 rolling_back=prepare.compensation,
@@ -290,8 +297,11 @@ class PlanningActivities:
         if request.revision is None and not prepare.compensation:  # only then can the change be planned again
             modes = await self._revisions.select_port_discovery(revision, snapshot.previous)
             operations = tuple(add_port_discovery(operations, modes))
+        if not runs_jobs:
+            requested = list_updated_jobs(request, snapshot.previous, revision)
+            operations = skip_completed_jobs(operations, request, snapshot.completed_jobs, requested)
         rollout_notes = rollouts.draft(revision, operations, kept, self._clock())
-        kept += staging.kept
+        operations, kept = operations + staging.operations, kept + staging.kept
         if isinstance(self._images, ImageAccess) and not prepare.compensation:
             project = await get_app_project(self._store, request.app)
             await check_image_access(operations, snapshot.actual, self._images, project)
@@ -327,6 +337,7 @@ class PlanningActivities:
             image_pins={c.name: c.image_pin for c in revision.components if c.image_pin},
             notes=(
                 *target.notes,
+                *describe_skipped_jobs(revision, operations),
                 *describe_image_updates(snapshot.previous, revision),
                 *placed.notes,
                 *network.notes,
@@ -388,12 +399,11 @@ class PlanningActivities:
                     raise build_unknown_pool_error(pool, where=f"{component}.placement.pool")
 
     async def _place(
-        self, prepare: PrepareChangeInput, revision: Revision, snapshot: AppStateSnapshot, staged: Sequence[str]
+        self, prepare: PrepareChangeInput, revision: Revision, snapshot: AppStateSnapshot, rollouts: RolloutPlanner
     ) -> PlacementResult:
         request, names = prepare.request, [c.name for c in revision.components]
         scope = dependency_closure(request.components, names, revision.edges) if request.components else None
-        if scope is not None:
-            scope |= {*staged} & {*names}
+        scope = rollouts.adjust_scope(scope, names)
         if prepare.compensation:
             request = request.model_copy(update={"force": False, "refusals": ()})
         try:

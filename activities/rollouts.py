@@ -9,6 +9,7 @@ from temporalio.common import WorkflowIDConflictPolicy, WorkflowIDReusePolicy
 from activities.heartbeat import auto_heartbeat
 from activities.options import SHARED_TASK_QUEUE, WORKFLOW_TASK_TIMEOUT
 from iarnet.apps.rollouts.lifecycle import Readings, activate_rollout, advance_rollout, close_rollout
+from iarnet.apps.rollouts.scaling import SCALING_CAUSES, record_scaling, scale_stable_revision
 from iarnet.errors import GatewayError, NotFound
 from iarnet.models.access import ACTOR_MEMO_KEY, SYSTEM_ACTOR
 from iarnet.models.activity_io import FinishChangeInput
@@ -49,11 +50,18 @@ async def settle_rollout(store: Store, gateway: Gateway, finish: FinishChangeInp
         return ""
     rollout, is_deployed = before, (finish.kind, finish.status) == ("deploy", "succeeded")
     if before.ending_deployment == deployment.id and _has_ended_rollout(finish):
+        outcome = {}
         if not is_deployed:  # otherwise the next start would run the new revision although it was never promoted
             serving = await store.revisions.get(before.app, before.serving_revision)
             assert serving is not None, "the revisions of an open rollout are stored"
             await store.apps.set_revision(before.app, serving.number, deployment.epoch, serving.commit)
-        rollout = await store.rollouts.update(before.id, lambda r: close_rollout(r, now))
+        elif before.must_end and deployment.cause == "rollout":
+            await store.apps.set_status(before.app, "degraded", deployment.epoch)
+            outcome["reason"] = (
+                f"{before.reason}; r{before.serving_revision} is incomplete: {before.problem} "
+                f"Fix that, and run `iarnet start {before.app}`."
+            )
+        rollout = await store.rollouts.update(before.id, lambda r: close_rollout(r.model_copy(update=outcome), now))
     elif before.id == deployment.id and is_deployed:
         await store.rollouts.update(before.id, lambda r: activate_rollout(r, now))
         fault_injection.crash_if_fault_armed("rollout.activated")
@@ -61,6 +69,8 @@ async def settle_rollout(store: Store, gateway: Gateway, finish: FinishChangeInp
     elif before.status == "starting":
         reason = f"deployment {before.id} did not succeed"
         rollout = await store.rollouts.update(before.id, lambda r: r.with_status("rolling-back", reason, now))
+    elif is_deployed:
+        rollout = await _continue_rollout(store, before, finish)
     if rollout != before:
         await _refresh_routes(gateway, rollout.app)
     return rollout.id if rollout.is_open else ""
@@ -117,7 +127,9 @@ class RolloutActivities:
     async def report_rollout_problem(self, id: str, problem: str) -> None:
         """Record why the rollout could not be ended, unless it has ended meanwhile."""
         with suppress(NotFound):
-            await self._store.rollouts.update(id, lambda r: r.model_copy(update={"problem": problem}))
+            await self._store.rollouts.update(
+                id, lambda r: r.model_copy(update={"problem": problem, "failures": r.failures + 1})
+            )
 
     async def _read_counters(self, app: str) -> Readings | None:
         try:
@@ -136,6 +148,21 @@ class RolloutActivities:
             e for e in events if e.kind in _CRASH_EVENTS and e.instance in names and e.time >= rollout.started_at
         )
         return next((event.message for event in crashes), "")
+
+
+async def _continue_rollout(store: Store, rollout: Rollout, finish: FinishChangeInput) -> Rollout:
+    """Record what a repair or a scaling has left. After an abort, the store then restores the stable revision."""
+    app, number, stable_number = rollout.app, finish.progress.revision, rollout.stable_revision
+    request = await store.deployments.get_request(finish.deployment.id)
+    if request and request.cause in SCALING_CAUSES and number != rollout.revision:
+        stable, scaled = [await store.revisions.get(app, each) for each in (stable_number, number)]
+        assert stable is not None, "the revisions of an open rollout are stored"
+        assert scaled is not None, "a deployed revision is stored"
+        stable_number = (await store.revisions.list(app, limit=1))[0].number + 1
+        copy = scale_stable_revision(stable, scaled, request)
+        await store.revisions.save(copy.model_copy(update={"number": stable_number}))
+    instances = await store.instances.list(app=app)
+    return await store.rollouts.update(rollout.id, lambda r: record_scaling(r, number, stable_number, instances))
 
 
 def _has_ended_rollout(finish: FinishChangeInput) -> bool:

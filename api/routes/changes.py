@@ -217,7 +217,9 @@ async def roll_back_app(
     if await context.store.revisions.get(app, number) is None:
         hint = f"List revisions with `iarnet status {app} --revisions`."
         raise NotFound(f"Application {app!r} has no revision r{number}.", where=f"{app} r{number}", hint=hint)
-    request = ChangeRequest(app=app, cause="rollback", fetch=False, revision=number, on_failure=body.on_failure)
+    request = ChangeRequest(
+        app=app, cause="rollback", fetch=False, revision=number, **body.model_dump(exclude={"revision"})
+    )
     return _with_location(response, await starter.change("DeployApp", request))
 
 
@@ -234,7 +236,6 @@ async def scale_app(
 ) -> RunAccepted:
     """Start changing replica counts, on the current revision's commit. An autoscaled component is refused."""
     revision = await _require_revision(context.store, app)
-    await require_no_rollout(context.store, app, "scaled")
     for component in body.replicas:
         check_component_exists(revision, component)
     settings = {f"{component}.replicas": str(n) for component, n in body.replicas.items()}

@@ -4,7 +4,15 @@ import re
 from ipaddress import IPv4Address, IPv6Address
 from typing import Annotated
 
-from pydantic import AfterValidator, BeforeValidator, Field, IPvAnyAddress, StringConstraints, WithJsonSchema
+from pydantic import (
+    AfterValidator,
+    BeforeValidator,
+    Field,
+    IPvAnyAddress,
+    StrictBool,
+    StringConstraints,
+    WithJsonSchema,
+)
 
 from iarnet.errors import InvalidInput
 from iarnet.models.base import STRICT_NUMBER, AppName, ComponentName, StrictBoolean, Value
@@ -184,10 +192,11 @@ class RollbackBody(Value):
     """Rollback request.
 
     `revision` defaults to the last successful revision before the current one, or before a failed deployment that is
-    held.
+    held. Jobs that have completed for that revision, such as migrations, run again only with `run_jobs`.
     """
 
     revision: Annotated[int, Field(ge=1, le=MAX_ID, examples=[3]), STRICT_NUMBER] | None = None
+    run_jobs: StrictBool = False
     on_failure: FailurePolicy = "auto"
 
 

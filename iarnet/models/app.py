@@ -38,7 +38,8 @@ class App(Value):
     """An application: a Git source, its overrides and its current state.
 
     `epoch` is incremented by the first activity of each change. `revision` is the running revision, or 0 if there is
-    none. The status is `importing` only during the first import.
+    none. The status is `importing` only during the first import. `completed_jobs` has the versions of each job that
+    have completed, oldest first.
     """
 
     name: AppName
@@ -51,6 +52,7 @@ class App(Value):
     commit: str | None = None
     revision: int = 0
     epoch: int = 0
+    completed_jobs: dict[str, tuple[str, ...]] = {}
     created_at: Timestamp
     updated_at: Timestamp
 

@@ -46,7 +46,8 @@ class Operation(Value):
     - `pull` pulls or transfers `image`, or the one in `image_pin`, to a provider that lacks it.
     - `serve` makes the gateway listen on `serves` and route to the instances in `admits`, on a network sized for
       `network_size` instances.
-    - `deploy` creates or adopts an instance and waits for the condition `until`.
+    - `deploy` creates or adopts an instance and waits for the condition `until`. A job that `is_skipped` is only
+      recorded as completed.
     - `ready` waits for an instance that is already deployed. Either withdraws the component's endpoints on the
       unreachable providers in `supersedes` when it admits the instance. With `port_discovery`, either first watches
       whether the instance opens a port.
@@ -71,6 +72,7 @@ class Operation(Value):
     supersedes: tuple[str, ...] = ()
     network_size: int = 0
     hold: bool = False
+    is_skipped: bool = Field(default=False, exclude_if=lambda is_set: not is_set)
     volumes: tuple[str, ...] = ()
     port_discovery: PortDiscovery | None = Field(default=None, exclude_if=lambda mode: mode is None)
     after: tuple[str, ...] = ()

@@ -72,6 +72,7 @@ class Rollout(Value):
         step: The index of the current step, which began at `step_started_at`.
         reason: Why it has its status, and `actor` who caused that.
         problem: Why the removal of the other revision has failed. It is tried again.
+        failures: How often it has failed.
         ending_deployment: The ID of the change that removes the other revision.
         is_superseded: That change deploys a third revision.
     """
@@ -85,6 +86,7 @@ class Rollout(Value):
     step: int = 0
     reason: str = ""
     problem: str = ""
+    failures: int = 0
     actor: str = SYSTEM_ACTOR
     ending_deployment: str = ""
     is_superseded: bool = False
@@ -108,6 +110,11 @@ class Rollout(Value):
         return self.revision if self.is_switched else self.stable_revision
 
     @property
+    def must_end(self) -> bool:
+        """Whether its end has failed so often that the next attempt leaves the other components as they are."""
+        return self.failures >= 2
+
+    @property
     def step_count(self) -> int:
         """The number of steps. A component with fewer stays at its last weight."""
         return max(len(component.strategy.weights) for component in self.components)
@@ -123,7 +130,7 @@ class Rollout(Value):
         """Return a copy with another status."""
         finished_at = now if status in CLOSED_STATUSES else None
         changes = {"status": status, "reason": reason, "actor": actor, "problem": "", "finished_at": finished_at}
-        return self.model_copy(update=changes)
+        return self.model_copy(update={**changes, "failures": 0})
 
 
 class RolloutRequest(Value):

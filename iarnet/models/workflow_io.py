@@ -81,7 +81,8 @@ class ChangeRequest(WorkflowRequest):
     deployment may leave data behind. `restart` names components whose instances are replaced even if they are
     unchanged; they get the current values of their secrets. `force` replaces the components that wait for an
     unreachable provider. A change adds to `refusals` when it plans again because a peer has refused its part.
-    `skip_rollout` replaces all components at once, whatever their rollout strategy.
+    `skip_rollout` replaces all components at once, whatever their rollout strategy. `run_jobs` repeats the jobs
+    that would be skipped because they have completed before.
     `may_add_capabilities` is set by the node from the caller's permissions. A caller of Temporal has them all.
     `promotion` deploys the images of another environment's revision, whose commit `commit` must name.
     The cause `autoscale` deploys a copy of the running `revision` that differs only in the counts of `replicas`.
@@ -109,6 +110,7 @@ class ChangeRequest(WorkflowRequest):
     orphan_volumes: bool = False
     force: bool = False
     skip_rollout: bool = False
+    run_jobs: bool = False
     pull: bool = False
     no_cache: bool = False
     force_recreate: bool = False

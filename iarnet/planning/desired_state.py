@@ -55,6 +55,11 @@ def check_has_components(app: str, components: Sequence[Component]) -> None:
         raise NothingToRun(f"The overrides remove every component of {app}.", where=app, hint=hint)
 
 
+def format_instance_name(app: str, component: str, revision: int, replica: int) -> str:
+    """Return the name of the instance that a revision creates for a replica."""
+    return f"iarnet-{app}-{component}-r{revision}-{replica}"
+
+
 def validate_component(app: str, component: Component) -> None:
     """Reject a component that cannot or must not run.
 
@@ -203,7 +208,7 @@ def build_instance_specs(
     own_ports = {} if component.name in served else host_ports
     return [
         InstanceSpec(
-            name=f"iarnet-{revision.app}-{component.name}-r{revision.number}-{replica}",
+            name=format_instance_name(revision.app, component.name, revision.number, replica),
             app=revision.app,
             component=component.name,
             kind=component.kind,

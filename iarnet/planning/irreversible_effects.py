@@ -44,7 +44,7 @@ def _describe_effects(
     image_volumes: Mapping[tuple[str, int], Sequence[str]],
 ) -> Iterable[str]:
     spec = operation.spec
-    if operation.kind == "deploy" and spec:
+    if operation.kind == "deploy" and spec and not operation.is_skipped:
         if spec.kind == "job":
             yield f"any side effects of job {spec.component}"
         for writable in (volume.name for volume in spec.volumes if not volume.read_only):

@@ -65,6 +65,7 @@ def build_retry_request(
             "empty_settings": (*(k for k in previous.empty_settings if k not in overridden), *retry.empty_settings),
             "restart": previous.restart,
             "skip_rollout": previous.skip_rollout,
+            "run_jobs": previous.run_jobs,
             "pull": previous.pull,
             "no_cache": previous.no_cache,
             "force_recreate": previous.force_recreate,

@@ -41,6 +41,7 @@ _OTHER_RUNNING_DEPLOYMENT = (
     .where(deployments.c.status == "running", deployments.c.run_id != bindparam("run"))
     .limit(1)
 )
+_MAX_COMPLETIONS = 100
 _UPDATE = update(apps).where(apps.c.name == bindparam("app_name"))
 _UPDATE_UNLESS_NEWER = _UPDATE.where(apps.c.epoch <= bindparam("caller_epoch"))
 
@@ -101,6 +102,16 @@ class SqlAppRepository:
             read_app(connection, name)
             update_app(connection, name, values)
             update_inherited_overrides(connection, name)
+
+        await self._database.write_serializable(work)
+
+    async def record_job(self, name: str, component: str, version: str) -> None:
+        """Read and write the `completed_jobs` column in one serializable transaction."""
+
+        def work(connection: Connection) -> None:
+            jobs = read_app(connection, name).completed_jobs
+            history = (*(each for each in jobs.get(component, ()) if each != version), version)
+            update_app(connection, name, {"completed_jobs": jobs | {component: history[-_MAX_COMPLETIONS:]}})
 
         await self._database.write_serializable(work)
 

@@ -9,12 +9,12 @@ from iarnet.models.app import AppEvent
 from iarnet.models.project import ProjectFilter
 from iarnet.models.rollout import Rollout, build_unknown_rollout_error
 from iarnet.store.app_names import filter_by_app_project
-from iarnet.store.apps import read_app
+from iarnet.store.apps import read_app, update_app
 from iarnet.store.base import Clock
 from iarnet.store.database import Database
 from iarnet.store.events import insert_events
 from iarnet.store.statements import select_rows, upsert_row
-from iarnet.store.tables import rollouts
+from iarnet.store.tables import revisions, rollouts
 from iarnet.store.traffic import increment_traffic_version
 
 _ROLLOUTS = select(rollouts.c.rollout).order_by(rollouts.c.started_at.desc(), rollouts.c.id.desc())
@@ -66,10 +66,13 @@ class SqlRolloutRepository:
         def work(connection: Connection) -> Rollout:
             before = _read(connection, id)
             after = change(before) if before.is_open else before
-            if (after.status, after.step) != (before.status, before.step):  # new counts change no route
+            # New counts of responses change no route.
+            if (after.status, after.step, after.revision) != (before.status, before.step, before.revision):
                 increment_traffic_version(connection)
             if after != before:
                 _write(connection, before, after, now)
+            if after.status == "rolling-back":
+                _restore_stable_revision(connection, after)
             return after
 
         return await self._database.write_serializable(work)
@@ -86,6 +89,13 @@ def _read(connection: Connection, id: str) -> Rollout:
     if rollout is None:
         raise build_unknown_rollout_error(id)
     return rollout
+
+
+def _restore_stable_revision(connection: Connection, rollout: Rollout) -> None:
+    """Make the revision that has the traffic the application's, so that later changes start from it."""
+    query = select(revisions.c.revision)
+    if stable := select_rows(connection, query, app=rollout.app, number=rollout.stable_revision).scalar():
+        update_app(connection, rollout.app, {"revision": stable.number, "commit": stable.commit})
 
 
 def _supersede(previous: Rollout, successor: Rollout, now: datetime) -> Rollout:

@@ -162,6 +162,12 @@ apps = Table(
     Column("created_at", UtcDateTime, nullable=False),
     Column("updated_at", UtcDateTime, nullable=False),
     Column("description", Text, nullable=False, server_default=text("''")),
+    Column(
+        "completed_jobs",
+        JsonDocument(dict[str, tuple[str, ...]]),
+        nullable=False,
+        server_default=text("'{}'"),
+    ),
 )
 
 # No foreign key: deployments and events outlive their app, so that numbers and epochs are never reused.

@@ -19,6 +19,7 @@ from iarnet.models.autoscaler import (
 )
 from iarnet.models.component import Component
 from iarnet.models.deployment import Deployment
+from iarnet.models.rollout import ACTIVE_STATUSES
 from iarnet.models.workflow_io import ChangeRequest
 from iarnet.planning.drift import CHANGING_STATUSES
 from iarnet.planning.retry_request import is_failed_deployment_held
@@ -106,8 +107,8 @@ class AutoscalingController:
         """Return why an application must not be scaled now, or "" if it may be."""
         if app.status in CHANGING_STATUSES:
             return "A change of the application is running."
-        if rollout := await self._store.rollouts.get_open(app.name):
-            return f"Rollout {rollout.id} is open."
+        if (rollout := await self._store.rollouts.get_open(app.name)) and rollout.status not in ACTIVE_STATUSES:
+            return f"Rollout {rollout.id} is {rollout.status}."
         if app.status not in ("running", "failed") or not app.revision:
             return f"The application is {app.status}."
         if app.status == "failed":  # it still runs if the change failed before it touched an instance

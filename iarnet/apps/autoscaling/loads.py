@@ -47,7 +47,9 @@ class LoadReader:
                 values, is_complete = self._list_request_rates(app, component.name, instances)
             else:
                 values = self._list_instance_usage(metric, instances)
-                is_complete = len(values) >= component.replicas
+                is_complete = len(values) >= max(component.replicas, sum(i.state == "running" for i in instances))
+                if metric == "memory_percent":  # the two sides of a rollout divide the work, but not the memory
+                    values = sorted(values)[-component.replicas :]
             if values:
                 is_predicted = policy.predictive and metric != "memory_percent"
                 increase = await self._predict_increase(app, component.name, metric) if is_predicted else 0.0

@@ -252,10 +252,10 @@ class RevisionResolver:
         """Copy the running revision with other replica counts. It gets no newer commit, override or secret."""
         request = prepare.request
         # The autoscaler has read the revision before this change held the lock.
-        if request.revision != prepare.deployment.previous_revision or await self._store.rollouts.get_open(app.name):
+        if request.revision != app.revision or not prepare.deployment.previous_revision:
             hint = "The autoscaler evaluates it again by itself."
             raise Conflict(f"{app.name} has changed since the decision to scale it.", where=app.name, hint=hint)
-        running = await self._load(app, prepare.deployment.previous_revision)
+        running = await self._load(app, app.revision)
         revision = await self._renumber(_validate(with_replicas(running, request.replicas)))
         return TargetRevision(revision, await self._build_requests(app, revision), is_new=True)
 
@@ -265,7 +265,8 @@ class RevisionResolver:
         if prepare.compensation or request.cause in _RESTORING_CAUSES or not app.revision:
             return revision
         policies = {each.component: each.policy for each in await self._store.autoscalers.list_autoscalers(app.name)}
-        rollout = await self._store.rollouts.get_open(app.name) if policies else None
+        is_stored = not (request.settings or request.secrets)
+        rollout = await self._store.rollouts.get_open(app.name) if policies and is_stored else None
         if not policies or (rollout and request.revision in (rollout.revision, rollout.stable_revision)):
             return revision  # a rollout ends with one of its two revisions, exactly as that runs
         set_keys = [key for key, value in request.settings.items() if value]

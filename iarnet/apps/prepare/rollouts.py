@@ -12,6 +12,7 @@ from hashlib import sha256
 from iarnet.apps.prepare.network_plan import NetworkPlan
 from iarnet.apps.prepare.snapshot import AppStateSnapshot
 from iarnet.apps.rollouts.lifecycle import end_rollout
+from iarnet.apps.rollouts.scaling import SCALING_CAUSES, get_requested_counts, join_candidates, replicate_instances
 from iarnet.errors import RolloutRefused
 from iarnet.models.activity_io import PrepareChangeInput
 from iarnet.models.app import Revision
@@ -21,20 +22,20 @@ from iarnet.models.plan import KeptInstance, Operation
 from iarnet.models.rollout import ACTIVE_STATUSES, Rollout, RolloutComponent, RolloutSide, build_open_rollout_error
 from iarnet.models.traffic import ServedPort
 from iarnet.models.workflow_io import ChangeRequest
-from iarnet.planning.diff import DesiredInstance
+from iarnet.planning.diff import DesiredInstance, InstanceDiffInput, diff_instances
 from iarnet.store.base import Store
 
 _REPAIR_CAUSES = ("heal", "recover", "start")
-_SCALING_CAUSES = ("scale", "autoscale")
-_IMMEDIATE_CAUSES = (*_REPAIR_CAUSES, *_SCALING_CAUSES, "migrate", "rollback", "rollout", "restart")
+_IMMEDIATE_CAUSES = (*_REPAIR_CAUSES, *SCALING_CAUSES, "migrate", "rollback", "rollout", "restart")
 
 
 @dataclass(frozen=True)
 class Staging:
-    """The stable instances that a plan leaves running. With `is_new`, they are not yet those of a rollout."""
+    """The stable instances, which only `operations` change. With `is_new`, they are not yet those of a rollout."""
 
     instances: tuple[Instance, ...] = ()
     is_new: bool = False
+    operations: tuple[Operation, ...] = ()
 
     def exclude_from(self, actual: Sequence[Instance]) -> list[Instance]:
         """Return the instances that the plan may keep or remove."""
@@ -46,6 +47,7 @@ class Staging:
         return tuple(
             KeptInstance(instance=i.name, component=i.component, provider_id=i.provider_id, reason="stable revision")
             for i in self.instances
+            if not any(operation.instance == i.name for operation in self.operations)
         )
 
 
@@ -69,11 +71,28 @@ class RolloutPlanner:
         self._started: Rollout | None = None
         self._is_release = not prepare.compensation and _is_release(prepare.request)
         self._is_repair = prepare.request.cause in _REPAIR_CAUSES and self._is_intact()
+        self._is_scaling = prepare.request.cause in SCALING_CAUSES and self._is_intact()
         self.prepare = self._redirect(prepare) if prepare.kind == "deploy" else prepare
+
+    def adjust_scope(self, scope: set[str] | None, names: Sequence[str]) -> set[str] | None:
+        """Return which of the components `names` may change. Even a partial plan decides about a rollout's."""
+        if self._open and self._open.must_end and self.prepare.deployment.cause == "rollout":
+            scope = set()
+        return None if scope is None else scope | ({*self._components} & {*names})
+
+    def name_instances(self, desired: list[DesiredInstance]) -> list[DesiredInstance]:
+        """Return the desired instances under the names that they need in the open rollout."""
+        return join_candidates(self._open, desired) if self._open and self._is_scaling else desired
 
     async def stage(self, revision: Revision, desired: Sequence[DesiredInstance], network: NetworkPlan) -> Staging:
         """Choose the stable instances that keep running. Raises `RolloutRefused` if a strategy cannot be followed."""
         rollout, request = self._open, self.prepare.request
+        if rollout and self._is_scaling:
+            self._staging = self._scale_stable_side(rollout, get_requested_counts(request, revision))
+            is_placed = {each.provider_id for each in self._staging.kept} <= network.providers.keys()
+            if not (is_placed and self._is_unchanged(rollout, desired, network)):
+                raise build_open_rollout_error(rollout, "scaled in a way that replaces or moves instances")
+            return self._staging
         if request.skip_rollout or not (self._is_release or self._is_repair):
             return self._staging
         if rollout and rollout.revision == revision.number and self._is_unchanged(rollout, desired, network):
@@ -157,8 +176,7 @@ class RolloutPlanner:
             )
 
     @property
-    def components(self) -> tuple[str, ...]:
-        """The components of the open rollout. Even a partial deployment must decide about their instances."""
+    def _components(self) -> tuple[str, ...]:
         return tuple(component.name for component in self._open.components) if self._open else ()
 
     @property
@@ -172,11 +190,14 @@ class RolloutPlanner:
         if request.cause == "rollout" and (rollout is None or rollout.status in ACTIVE_STATUSES):
             hint = f"Check `iarnet rollout status {request.app}`."
             raise RolloutRefused(f"{request.app} has no rollout that is ending.", where=request.app, hint=hint)
-        if rollout is None or self._is_release or (request.cause == "rollback" and not prepare.compensation):
+        if rollout is None or (request.cause == "rollback" and not prepare.compensation):
             return prepare
-        if not prepare.compensation and (prepare.pins or request.cause in _SCALING_CAUSES):
-            raise build_open_rollout_error(rollout, "moved" if prepare.pins else "scaled")
-        number = rollout.revision if self._is_repair else rollout.serving_revision
+        # A request may have been built from the new revision just before that was aborted.
+        if self._is_release and (rollout.status, request.revision) != ("rolling-back", rollout.revision):
+            return prepare
+        if prepare.pins and not prepare.compensation:
+            raise build_open_rollout_error(rollout, "moved")
+        number = rollout.revision if self._is_repair or self._is_scaling else rollout.serving_revision
         return prepare.model_copy(update={"request": request.model_copy(update={"revision": number})})
 
     def _is_intact(self) -> bool:
@@ -189,9 +210,37 @@ class RolloutPlanner:
 
     def _is_unchanged(self, rollout: Rollout, desired: Sequence[DesiredInstance], network: NetworkPlan) -> bool:
         names = {name for component in rollout.components for name in component.candidate.instances}
-        running = {(i.provider_id, i.spec_hash) for i in self._snapshot.actual if i.name in names}
-        wanted = {(d.provider_id, d.spec.spec_hash) for d in desired if d.spec.component in self.components}
-        return self._is_intact() and wanted <= running and not {*self.components} & {*network.stale_components}
+        running = {
+            (i.component, i.replica): (i.provider_id, i.spec_hash) for i in self._snapshot.actual if i.name in names
+        }
+        staged = (each for each in desired if each.spec.component in self._components)
+        wanted = {(d.spec.component, d.spec.replica): (d.provider_id, d.spec.spec_hash) for d in staged}
+        compared = wanted.keys() & running.keys() if self._is_scaling else wanted.keys()
+        is_same = all(wanted[replica] == running.get(replica) for replica in compared)
+        return self._is_intact() and is_same and not {*self._components} & {*network.stale_components}
+
+    def _scale_stable_side(self, rollout: Rollout, counts: dict[str, int]) -> Staging:
+        snapshot, specs = self._snapshot, {spec.name: spec for spec in self._snapshot.specs}
+        instances: list[Instance] = []
+        operations: list[Operation] = []
+        for component in rollout.components:
+            side = component.stable.instances
+            actual = [i for i in snapshot.actual if i.component == component.name and i.revision in side.values()]
+            if not (count := counts.get(component.name, len(side))):
+                raise build_open_rollout_error(rollout, f"left without replicas of {component.name}")
+            existing = [DesiredInstance(specs[i.name], i.provider_id) for i in actual if i.name in side]
+            desired = replicate_instances(existing, count, self.prepare.deployment.epoch)
+            found, _ = diff_instances(
+                InstanceDiffInput(desired, actual, last_successful_epoch=snapshot.last_successful_epoch)
+            )
+            instances += actual
+            # The new side has operations for the same replicas.
+            suffix = f".stable-{component.name}"
+            operations += (
+                op.model_copy(update={"id": op.id + suffix, "after": tuple(id + suffix for id in op.after)})
+                for op in found
+            )
+        return Staging(tuple(instances), operations=tuple(operations))
 
     def _list_serving_instances(self, name: str) -> list[Instance]:
         snapshot, rollout = self._snapshot, self._open

@@ -44,6 +44,7 @@ class AppStateSnapshot:
         former: For an application without instances, IDs of the providers on which it last ran.
         entry_providers: The entry provider of each published component after the last successful change.
         aliases: For an adopted application, provider IDs by the names that its placement constraints may use.
+        completed_jobs: The versions of each job that have completed, oldest first.
     """
 
     states: dict[str, ProviderState]
@@ -61,6 +62,7 @@ class AppStateSnapshot:
     former: frozenset[str] = frozenset()
     entry_providers: Mapping[str, str] = field(default_factory=dict)
     aliases: Mapping[str, str] = field(default_factory=dict)
+    completed_jobs: Mapping[str, Sequence[str]] = field(default_factory=dict)
 
     @property
     def active(self) -> set[str]:
@@ -135,6 +137,7 @@ async def load_app_snapshot(store: Store, providers: Providers, owner: str, name
         volumes=tuple(volumes),
         specs=tuple(s for s, i in zip(specs, actual, strict=True) if s and (s.kind, i.state) != ("job", "exited")),
         used=frozenset(used),
+        completed_jobs=app.completed_jobs,
         former=frozenset() if actual else await _load_former_providers(store, deployments),
         entry_providers=await load_entry_providers(store, name, services),
         aliases=list_provider_aliases([s.info for s in states.values()]) | adoption.aliases if adoption else {},

@@ -104,7 +104,10 @@ def is_dropped_candidate(deployment: Deployment, rollouts: Sequence[Rollout]) ->
     return any(
         rollout.id == deployment.id or rollout.started_at <= began <= (rollout.finished_at or began)
         for rollout in rollouts
-        if rollout.revision == deployment.revision and rollout.status != "promoted"
+        # Scaling gives the new side a higher number.
+        if deployment.revision <= rollout.revision
+        and deployment.id != rollout.ending_deployment
+        and rollout.status != "promoted"
     )
 
 

@@ -173,11 +173,14 @@ def roll_back_app(
             help="Revision, such as r3 or 3. Defaults to the last successful one.",
         ),
     ] = None,
+    run_jobs: Annotated[
+        bool, typer.Option("--run-jobs", help="Repeat jobs that have completed, such as migrations.")
+    ] = False,
     on_failure: OnFailureOption = "auto",
     detach: DetachOption = False,
 ) -> None:
     """Roll back to an earlier revision."""
-    body = {"revision": revision, "on_failure": on_failure}
+    body = {"revision": revision, "run_jobs": run_jobs, "on_failure": on_failure}
     _run_change(get_session(ctx), app, "rollback", body, detach=detach)
 
 

@@ -32,5 +32,8 @@ class RolloutRepository(Protocol):
         ...
 
     async def update(self, id: str, change: Callable[[Rollout], Rollout]) -> Rollout:
-        """Apply `change` to a rollout atomically, unless it is closed, and return the result. Raises `NotFound`."""
+        """Apply `change` to a rollout atomically, unless it is closed, and return the result. Raises `NotFound`.
+
+        If it is then rolling back, its stable revision becomes the application's in the same transaction.
+        """
         ...

@@ -161,7 +161,7 @@ def test_other_changes_never_promote_the_new_revision(node: NodeProcess, tmp_pat
         both = node.instances(shop.name)
         node.ok("start", shop.name)  # planned like a repair
         assert (shop.rollout["status"], node.instances(shop.name)) == ("awaiting-approval", both)
-        for command in (("restart", shop.name), ("scale", shop.name, "web=2")):
+        for command in (("restart", shop.name), ("scale", shop.name, "web=0")):
             assert "RolloutRefused" in node.cli(*command).err
         assert "--skip-rollout" in node.cli("deploy", shop.name, "--set", "web.health.path=/other").err
 
@@ -207,3 +207,42 @@ def test_canary_without_traffic_or_that_crashes_is_rolled_back(node: NodeProcess
         engine.containers.get(container).kill()
     assert "restarted" in shop.wait_for("rolled-back")["reason"]
     shop.require_only(1)
+
+
+def test_scaling_applies_to_both_revisions_and_outlasts_the_rollout(node: NodeProcess, tmp_path: Path) -> None:
+    def list_instances() -> list[str]:
+        return sorted(name.removeprefix("iarnet-elastic-web-") for name in node.instances(shop.name))
+
+    shop, beta = create_shop(node, tmp_path, "elastic", strategy="ab", header="X-Beta=yes"), {"X-Beta": "yes"}
+    shop.deploy("two")
+    with generate_load(shop.port, per_s=20) as load:
+        node.ok("autoscale", "set", shop.name, "web", "--min", "3", "--max", "4", "--memory", "90")
+        until(lambda: "scaled web from 1 to 3" in node.ok("events", shop.name).out, "the autoscaler acts", WITHIN_S)
+        assert list_instances() == ["r1-0", "r1-1", "r1-2", "r2-0", "r2-1", "r2-2"]
+        node.ok("autoscale", "rm", shop.name, "web")
+        node.ok("scale", shop.name, "web=2")
+        node.ok("start", shop.name)  # planned like a repair
+        assert list_instances() == ["r1-0", "r1-1", "r2-0", "r2-1"]
+        assert (shop.rollout["status"], shop.get(), shop.get(**beta)) == ("awaiting-approval", {"one"}, {"two"})
+        node.ok("rollout", "abort", shop.name)
+        shop.wait_for("rolled-back")
+    assert (load.failures, {*load.answers}, list_instances()) == ([], {"one"}, ["r1-0", "r1-1"])
+    assert "no earlier successful revision" in node.cli("rollback", shop.name).err, "r2 is not a target"
+
+
+def test_abort_ends_although_another_component_cannot_be_restored(node: NodeProcess, tmp_path: Path) -> None:
+    # Like a database that refuses the files of a newer version.
+    script = '[ "$VERSION" = two ] && touch /data/two || [ ! -e /data/two ] && exec httpd -f -p 8080'
+    db = {"kind": "database", "command": shlex.join(["sh", "-c", script]), "volumes": {"data": "/data"}}
+    db = _WEB | db | {"publish": False, "health": {"type": "tcp"}, "stop_grace_period": "0s"}
+    manifest = {"rollout": {"strategy": "blue-green"}, "components": {"db": db, "web": _WEB | {"needs": ["db"]}}}
+    node.ok("deploy", repository(tmp_path / "stuck", iarnet_DOT_yaml=json.dumps(manifest)).url, "--name", "stuck")
+    shop = Shop(node, "stuck")
+    shop.deploy("two", "--set", "db.env.VERSION=two")
+    node.ok("rollout", "abort", shop.name)
+    until(lambda: not shop.rollout["is_open"], "the rollout ends", 3 * WITHIN_S)
+    assert (shop.rollout["status"], "r1 is incomplete" in shop.rollout["reason"]) == ("rolled-back", True)
+    app = node.api("GET", f"/api/v1/apps/{shop.name}").json()
+    assert (app["status"], app["revision"], shop.get()) == ("degraded", 1, {"one"})
+    assert "iarnet-stuck-web-r2-0" not in node.instances(shop.name)
+    node.ok("delete", shop.name, "--yes")

@@ -1,7 +1,5 @@
 """The routes for rollouts, and the changes that an open rollout refuses."""
 
-from typing import Any
-
 import httpx
 import pytest
 
@@ -34,12 +32,6 @@ async def test_superseded_rollout_cannot_be_approved(client: httpx.AsyncClient, 
     assert (await client.post(f"{ROLLOUT}/promote", json={"force": True})).status_code == 409
 
 
-@pytest.mark.parametrize(
-    ("path", "body"),
-    [("apps/shop/scale", {"replicas": {"web": 2}}), ("moves", {"app": "shop", "components": ["db"], "to": "other"})],
-)
-async def test_change_of_both_revisions_is_refused(
-    client: httpx.AsyncClient, path: str, body: dict[str, Any]
-) -> None:
-    response = await client.post(f"/api/v1/{path}", json=body)
+async def test_move_is_refused(client: httpx.AsyncClient) -> None:
+    response = await client.post("/api/v1/moves", json={"app": "shop", "components": ["db"], "to": "other"})
     assert (response.status_code, response.json()["code"]) == (409, "RolloutRefused")

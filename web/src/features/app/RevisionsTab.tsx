@@ -9,6 +9,7 @@ import {
   Button,
   Card,
   CardHeader,
+  Checkbox,
   ConfirmDialog,
   EmptyState,
   QueryState,
@@ -159,8 +160,10 @@ function Comparison({ app, revisions, selected }: { app: App; revisions: readonl
 function RollbackDialog({ app, target, onClose }: { app: App; target: Revision; onClose: () => void }) {
   const t = useT();
   const { number } = target;
+  const [runJobs, setRunJobs] = useState(false);
   async function rollBack() {
-    await api.POST("/api/v1/apps/{app}/rollback", { params: { path: { app: app.name } }, body: { revision: number } });
+    const body = { revision: number, run_jobs: runJobs };
+    await api.POST("/api/v1/apps/{app}/rollback", { params: { path: { app: app.name } }, body });
     toast.info(t("revisions.rollingBack", { number }));
     refreshApp(app.name);
   }
@@ -172,9 +175,12 @@ function RollbackDialog({ app, target, onClose }: { app: App; target: Revision; 
       title={t("revisions.rollback", { number })}
       description={t("revisions.rollbackEffect", { number })}
       confirmLabel={t("revisions.rollback", { number })}
-      cli={["rollback", app.name, "--revision", `r${number}`]}
+      cli={["rollback", app.name, "--revision", `r${number}`, ...(runJobs ? ["--run-jobs"] : [])]}
       onConfirm={rollBack}
     >
+      {app.components.some((component) => component.kind === "job") && (
+        <Checkbox label={t("revisions.runJobs")} checked={runJobs} onCheckedChange={setRunJobs} />
+      )}
       {app.revision > 0 && app.revision !== number && (
         <Card tabIndex={0} className="max-h-[45dvh] overflow-y-auto">
           <h3 className="border-b px-4 py-2 text-xs font-medium text-muted">

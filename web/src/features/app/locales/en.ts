@@ -259,6 +259,7 @@ export const en = {
     rollback: "Roll back to r{{number}}",
     rollbackEffect:
       "The commit and configuration of r{{number}} are deployed again. Data in volumes is not rolled back.",
+    runJobs: "Repeat jobs that have completed, such as migrations",
     rollbackChanges: "Changes from r{{number}}",
     rollingBack: "Rolling back to r{{number}}",
     changes: "Configuration changes",

@@ -259,6 +259,7 @@ export const zh: Translation<typeof en> = {
     codeDiff: "查看代码变更",
     rollback: "回滚到 r{{number}}",
     rollbackEffect: "将重新部署 r{{number}} 的提交和配置。存储卷中的数据不会回滚。",
+    runJobs: "重新运行已完成的作业（如数据库迁移）",
     rollbackChanges: "相对 r{{number}} 的变更",
     rollingBack: "正在回滚到 r{{number}}",
     changes: "配置变更",
