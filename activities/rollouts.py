@@ -9,7 +9,7 @@ from temporalio.common import WorkflowIDConflictPolicy, WorkflowIDReusePolicy
 from activities.heartbeat import auto_heartbeat
 from activities.options import SHARED_TASK_QUEUE, WORKFLOW_TASK_TIMEOUT
 from iarnet.apps.rollouts.lifecycle import Readings, activate_rollout, advance_rollout, close_rollout
-from iarnet.apps.rollouts.scaling import SCALING_CAUSES, record_scaling, scale_stable_revision
+from iarnet.apps.rollouts.replicas import SCALING_CAUSES, record_scaling, scale_stable_revision
 from iarnet.errors import GatewayError, NotFound
 from iarnet.models.access import ACTOR_MEMO_KEY, SYSTEM_ACTOR
 from iarnet.models.activity_io import FinishChangeInput

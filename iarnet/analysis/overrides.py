@@ -61,7 +61,7 @@ from iarnet.planning.source_rewrites import apply_rewrite_setting, replace_rewri
 
 HEALTH_FIELDS = (
     *("type", "path", "service", "port", "command"),
-    *("interval", "timeout", "start_period", "retries", "startup_only"),
+    *("interval", "timeout", "start_period", "retries", "restart_after", "startup_only"),
 )
 LIMIT_FIELDS = tuple(CircuitBreakerLimits.model_fields)
 EJECTION_FIELDS = ("after", "for", "percent")
@@ -423,7 +423,7 @@ def _override_health(component: Component, field: str, value: str) -> HealthChec
         facts |= {"type": "grpc", "service": value or None}
     elif field == "command":
         facts |= {"type": "command", "command": command_to_argv(value, "health.command")}
-    elif field in ("interval", "timeout", "start_period"):
+    elif field in ("interval", "timeout", "start_period", "restart_after"):
         facts[f"{field}_s"] = parse_duration_s(value, field)
     else:
         facts[field] = _parse_integer(value) if field in ("port", "retries") else value

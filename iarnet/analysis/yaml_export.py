@@ -163,7 +163,9 @@ def _is_generated_secret(variable: EnvVar) -> bool:
 def _export_health(health: HealthCheck) -> str | dict[str, Any]:
     if health.type == "none":
         return "none"
-    timing = health.model_dump(include={"interval_s", "timeout_s", "start_period_s"}, exclude_defaults=True)
+    timing = health.model_dump(
+        include={"interval_s", "timeout_s", "start_period_s", "restart_after_s"}, exclude_defaults=True
+    )
     return _drop_empty(
         {
             "type": health.type,

@@ -69,8 +69,9 @@ HEALTH_CHECK_HOST = "localhost"
 
 
 class HealthCheck(Value):
-    """Readiness and liveness check of an instance. `retries` consecutive failures make it unhealthy.
+    """Readiness and liveness check of an instance. `retries` consecutive failures make it unready.
 
+    It is restarted once it has been unready for `restart_after_s`: by default 300 if it holds data, and otherwise 0.
     The type `grpc` uses the grpc.health.v1 protocol, for one `service` or for the whole server. A check that is
     `startup_only` runs until the instance is ready, and a TCP check of the same port replaces it afterward.
     """
@@ -84,6 +85,7 @@ class HealthCheck(Value):
     timeout_s: float = Field(default=5.0, gt=0)
     start_period_s: float = Field(default=120.0, gt=0)
     retries: int = Field(default=3, ge=1)
+    restart_after_s: float | None = Field(default=None, ge=0, le=86_400, exclude_if=lambda seconds: seconds is None)
     startup_only: bool = Field(default=False, exclude_if=lambda is_set: not is_set)
 
     @model_validator(mode="after")

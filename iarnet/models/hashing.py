@@ -49,7 +49,7 @@ HASHED_FIELDS: Mapping[str, tuple[str, ...]] = {
     "ContainerFile": ("name", "path", "value", "secret", "mode", "uid", "gid"),
     "HealthCheck": (
         *("type", "path", "service", "port", "command"),
-        *("interval_s", "timeout_s", "start_period_s", "retries", "startup_only"),
+        *("interval_s", "timeout_s", "start_period_s", "retries", "restart_after_s", "startup_only"),
     ),
     "PortBinding": ("port", "protocol", "host_port", "host_ip"),
     "Resources": ("cpu_millis", "memory_bytes", "storage_bytes", "gpu_millis"),

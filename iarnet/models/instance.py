@@ -105,6 +105,14 @@ class InstanceSpec(Value):
         """The name under which a peer or a cluster fetches the image."""
         return select_image_reference(self.image, self.image_pin)
 
+    @property
+    def restart_after_s(self) -> float:
+        """How long the instance may be unready before it is restarted. A restart makes a busy database slower."""
+        if self.health and self.health.restart_after_s is not None:
+            return self.health.restart_after_s
+        has_data = self.kind in ("database", "cache", "queue") or any(each.is_exclusive for each in self.volumes)
+        return 300.0 if has_data else 0.0
+
     def can_mount(self, key: str) -> bool:
         """Return whether a volume key is that of a declared volume or of one of the replica's image volumes."""
         named = {*(build_volume_key(self.component, v) for v in self.volumes), *self.image_volumes.keys.values()}

@@ -7,7 +7,7 @@ from math import inf
 
 from iarnet.errors import GatewayUnavailable, NotFound
 from iarnet.models.component import HealthCheck
-from iarnet.models.instance import Instance
+from iarnet.models.instance import Instance, InstanceSpec
 from iarnet.models.provider import ProviderEvent
 from iarnet.providers.base import Provider
 from iarnet.runtime.local_health import loop_time
@@ -27,17 +27,29 @@ PublishEvent = Callable[[ProviderEvent], Awaitable[None]]
 class _ProbeTarget:
     """Probe state of an instance from one start to its exit.
 
-    `failures` is None until the first success or the end of the start period.
+    `failures` is None until the first success or the end of the start period. `fails_image_check` is the engine's
+    result for an instance without a check of its own. `restart_at` is set while it is unready.
     """
 
     instance: Instance
-    check: HealthCheck | None = None
+    spec: InstanceSpec | None = None
     failures: int | None = None
     due: float = 0.0
+    fails_image_check: bool = False
+    restart_at: float | None = None
+
+    @property
+    def check(self) -> HealthCheck | None:
+        health = self.spec.health if self.spec else None
+        return health if health and health.type != "none" else None
+
+    @property
+    def is_ready(self) -> bool:
+        return (self.failures or 0) < self.check.retries if self.check else not self.fails_image_check
 
 
 class LivenessProber:
-    """Probes each running instance at its own interval; `retries` consecutive failures make it unhealthy.
+    """Probes each running instance at its own interval, and reports those that stay unready for `restart_after_s`.
 
     Failures of an instance that has never responded are ignored during its start period. Instances that the gateway
     already checks are not probed again.
@@ -49,13 +61,20 @@ class LivenessProber:
         self._gateway = gateway
         self._clock = clock
         self._targets: dict[str, _ProbeTarget] = {}
-        self._failing: set[_ProbeTarget] = set()
         self._updates: list[Instance] = []
         self._reload_at = 0.0
 
     def update_instance(self, instance: Instance) -> None:
         """Queue an instance's new state for the next probe round."""
         self._updates.append(instance)
+
+    async def defer_event(self, event: ProviderEvent) -> bool:
+        """Take the result of an image's `HEALTHCHECK`. Return whether it is a failure that must last to count."""
+        target = self._targets.get(event.instance.name)
+        if event.kind not in ("healthy", "unhealthy") or not (target and (spec := await self._load_spec(target))):
+            return False
+        target.fails_image_check = event.kind == "unhealthy" and spec.restart_after_s > 0
+        return target.fails_image_check
 
     async def run(self, publish: PublishEvent) -> None:
         """Probe instances and publish `unhealthy` events until cancelled."""
@@ -84,10 +103,24 @@ class LivenessProber:
         now = loop_time()
         for name, target in self._targets.items():
             if name not in gateway_results and target.due <= now and target not in probes:
-                probes[target] = asyncio.create_task(self._probe_target(target, publish))
-        failing = {target for name, target in self._targets.items() if not gateway_results.get(name, True)}
-        await asyncio.gather(*(self._publish(target.instance, publish) for target in failing - self._failing))
-        self._failing = failing
+                probes[target] = asyncio.create_task(self._probe_target(target))
+        expired = [
+            target.instance
+            for name, target in list(self._targets.items())
+            if await self._is_restart_due(target, is_ready=gateway_results.get(name, target.is_ready))
+        ]
+        await asyncio.gather(*(self._publish(instance, publish) for instance in expired))
+
+    async def _is_restart_due(self, target: _ProbeTarget, *, is_ready: bool) -> bool:
+        """Track how long an instance has been unready. Return True once for each time that this is too long."""
+        if is_ready or (spec := await self._load_spec(target)) is None:
+            target.restart_at = None
+            return False
+        if target.restart_at is None:
+            target.restart_at = loop_time() + spec.restart_after_s
+        if is_due := target.restart_at <= loop_time():
+            target.restart_at = inf
+        return is_due
 
     async def _sync_targets(self) -> None:
         """Apply the queued updates. A full reload is rare, because its cost grows with the number of instances."""
@@ -120,29 +153,23 @@ class LivenessProber:
         except GatewayUnavailable:
             return {}
 
-    async def _probe_target(self, target: _ProbeTarget, publish: PublishEvent) -> None:
-        check = await self._load_check(target)
-        if check is None:
+    async def _probe_target(self, target: _ProbeTarget) -> None:
+        await self._load_spec(target)
+        if (check := target.check) is None:
+            target.due = inf
             return
         target.due = loop_time() + check.interval_s
-        if await self._is_live(target.instance, check):
+        if await self._is_live(target.instance, check.periodic):
             target.failures = 0
         elif target.failures is not None or self._is_past_start_period(target.instance, check):
             target.failures = (target.failures or 0) + 1
-            if target.failures == check.retries:
-                await self._publish(target.instance, publish)
 
-    async def _load_check(self, target: _ProbeTarget) -> HealthCheck | None:
-        """Load the health check once; it never changes for a given instance name."""
-        if target.check is None:
-            spec = await self._store.instances.get_spec(target.instance.name)
-            if spec is None:
-                self._targets.pop(target.instance.name, None)
-            elif spec.health is None or spec.health.type == "none":
-                target.due = inf
-            else:
-                target.check = spec.health.periodic
-        return target.check
+    async def _load_spec(self, target: _ProbeTarget) -> InstanceSpec | None:
+        """Load the spec once; it never changes for a given instance name."""
+        target.spec = target.spec or await self._store.instances.get_spec(target.instance.name)
+        if target.spec is None:
+            self._targets.pop(target.instance.name, None)
+        return target.spec
 
     async def _publish(self, instance: Instance, publish: PublishEvent) -> None:
         await publish(ProviderEvent(provider_id=self._provider.info.id, kind="unhealthy", instance=instance))

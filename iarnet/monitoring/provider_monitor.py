@@ -231,7 +231,7 @@ class ProviderMonitor:
         """Redirect traffic first, then notify the watches. Only an exit with code 0 waits for the store."""
         if event.kind != "started" and self._is_left_to_platform(event.instance):
             self._restarts.add_failure(event.instance)
-        elif event.kind != "started":
+        elif event.kind != "started" and not await self._prober.defer_event(event):
             await self._suspend_traffic(event)
             if not await self._is_completion(event):
                 await self._publish(event)

@@ -114,7 +114,7 @@ class Component(_message.Message):
         required: bool
         def __init__(self, name: _Optional[str] = ..., value: _Optional[str] = ..., secret: _Optional[str] = ..., required: _Optional[bool] = ...) -> None: ...
     class Health(_message.Message):
-        __slots__ = ("type", "path", "service", "port", "command", "interval_s", "timeout_s", "start_period_s", "retries", "startup_only")
+        __slots__ = ("type", "path", "service", "port", "command", "interval_s", "timeout_s", "start_period_s", "retries", "startup_only", "restart_after_s")
         TYPE_FIELD_NUMBER: _ClassVar[int]
         PATH_FIELD_NUMBER: _ClassVar[int]
         SERVICE_FIELD_NUMBER: _ClassVar[int]
@@ -125,6 +125,7 @@ class Component(_message.Message):
         START_PERIOD_S_FIELD_NUMBER: _ClassVar[int]
         RETRIES_FIELD_NUMBER: _ClassVar[int]
         STARTUP_ONLY_FIELD_NUMBER: _ClassVar[int]
+        RESTART_AFTER_S_FIELD_NUMBER: _ClassVar[int]
         type: str
         path: str
         service: str
@@ -135,7 +136,8 @@ class Component(_message.Message):
         start_period_s: float
         retries: int
         startup_only: bool
-        def __init__(self, type: _Optional[str] = ..., path: _Optional[str] = ..., service: _Optional[str] = ..., port: _Optional[int] = ..., command: _Optional[_Iterable[str]] = ..., interval_s: _Optional[float] = ..., timeout_s: _Optional[float] = ..., start_period_s: _Optional[float] = ..., retries: _Optional[int] = ..., startup_only: _Optional[bool] = ...) -> None: ...
+        restart_after_s: float
+        def __init__(self, type: _Optional[str] = ..., path: _Optional[str] = ..., service: _Optional[str] = ..., port: _Optional[int] = ..., command: _Optional[_Iterable[str]] = ..., interval_s: _Optional[float] = ..., timeout_s: _Optional[float] = ..., start_period_s: _Optional[float] = ..., retries: _Optional[int] = ..., startup_only: _Optional[bool] = ..., restart_after_s: _Optional[float] = ...) -> None: ...
     class Limits(_message.Message):
         __slots__ = ("connections", "pending", "requests", "retries")
         CONNECTIONS_FIELD_NUMBER: _ClassVar[int]

@@ -314,9 +314,11 @@ def _health(node: YamlNode) -> HealthCheck:
         raise node.error("A health check of type command needs `command`.")
     if "port" in spec:
         facts["port"] = _port_number(spec["port"])
-    for key, target in (("interval", "interval_s"), ("timeout", "timeout_s"), ("start_period", "start_period_s")):
+    if limit := spec.get("restart_after"):
+        facts["restart_after_s"] = parse_duration_s(limit.text("restart_after"), limit.where)
+    for key in ("interval", "timeout", "start_period"):
         if key in spec:
-            facts[target] = _duration(spec[key])
+            facts[f"{key}_s"] = _duration(spec[key])
     if "retries" in spec:
         facts["retries"] = max(1, spec["retries"].integer("retries"))
     if "startup_only" in spec:
@@ -480,7 +482,7 @@ COMPONENT_KEYS = (*_FIELDS, *_SHUTDOWN_KEYS, "build", "dockerfile", "publish", "
 BUILD_KEYS = ("context", "dockerfile", "target", "args", "secrets")
 HEALTH_KEYS = (
     *("type", "path", "service", "port", "command"),
-    *("interval", "timeout", "start_period", "retries", "startup_only"),
+    *("interval", "timeout", "start_period", "retries", "restart_after", "startup_only"),
 )
 HEALTH_TYPES = ("http", "grpc", "tcp", "command", "none")
 LIMIT_KEYS = tuple(CircuitBreakerLimits.model_fields)

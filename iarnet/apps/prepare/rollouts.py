@@ -12,7 +12,7 @@ from hashlib import sha256
 from iarnet.apps.prepare.network_plan import NetworkPlan
 from iarnet.apps.prepare.snapshot import AppStateSnapshot
 from iarnet.apps.rollouts.lifecycle import end_rollout
-from iarnet.apps.rollouts.scaling import SCALING_CAUSES, get_requested_counts, join_candidates, replicate_instances
+from iarnet.apps.rollouts.replicas import SCALING_CAUSES, get_requested_counts, join_candidates, replicate_instances
 from iarnet.errors import RolloutRefused
 from iarnet.models.activity_io import PrepareChangeInput
 from iarnet.models.app import Revision

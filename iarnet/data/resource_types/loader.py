@@ -29,6 +29,11 @@ _COMMON: dict[str, Any] = {
         "cpu": {"type": "cores", "default": "0.25", "description": "CPU cores to reserve."},
         "memory": {"type": "size", "default": "256Mi", "description": "Memory limit."},
         "storage": {"type": "size", "default": "0", "description": "Disk space to reserve, or 0 for none."},
+        "restart_after": {
+            "default": "5m",
+            "pattern": "[0-9]{1,4}s|[0-9]{1,3}m|(1?[0-9]|2[0-4])h",
+            "description": "How long it may fail its health check before it is restarted, such as 30s, 5m or 1h.",
+        },
     },
     "component": {
         "kind": "database",

@@ -67,7 +67,13 @@ def render_declaration(resource_type: ResourceType, name: str, settings: Mapping
     if resource_type.component is None:
         hint = "Choose a type that runs a container."
         raise InvalidInput(f"The type {resource_type.name} has no component.", where="type", hint=hint)
-    component = _substitute(resource_type.component, _format_values(resource_type, name, settings))
+    values = _format_values(resource_type, name, settings)
+    component = _substitute(resource_type.component, values)
+    if "restart_after" in values:
+        health = component["health"]
+        if not isinstance(health, dict):
+            health = {"type": "none"} if health == "none" else {"path": health}
+        component["health"] = health | {"restart_after": values["restart_after"]}
     if "command" in component:
         component["command"] = _join_command([format_setting(each) for each in component["command"]])
     if "secrets" in component:

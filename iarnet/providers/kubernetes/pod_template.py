@@ -230,7 +230,8 @@ def _build_probes(spec: InstanceSpec, command: list[str]) -> Object:
     periodic = _build_probe_handler(spec, check.periodic, command) | timeout
     periodic |= {"periodSeconds": math.ceil(check.interval_s), "failureThreshold": check.retries}
     startup = probe | {"periodSeconds": 1, "failureThreshold": math.ceil(check.start_period_s) + _STARTUP_MARGIN_S}
-    return {"startupProbe": startup, "readinessProbe": periodic, "livenessProbe": periodic}
+    liveness = periodic | {"failureThreshold": check.retries + math.ceil(spec.restart_after_s / check.interval_s)}
+    return {"startupProbe": startup, "readinessProbe": periodic, "livenessProbe": liveness}
 
 
 def _build_probe_handler(spec: InstanceSpec, check: HealthCheck, command: list[str]) -> Object:

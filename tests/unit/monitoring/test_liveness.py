@@ -15,6 +15,7 @@ from iarnet.models.provider import ProviderEvent
 from iarnet.models.source import GitSource
 from iarnet.monitoring.liveness import LivenessProber
 from iarnet.providers.memory.provider import MemoryProvider
+from iarnet.runtime.local_health import loop_time
 from iarnet.store.sql import SqlStore
 from iarnet.traffic.gateway.noop import NoopGateway
 from tests.support.providers.provider_harness import MemoryHarness, instance_spec
@@ -166,3 +167,34 @@ async def test_finds_instance_without_events_in_store(probing: ProberHarness) ->
     async with asyncio.timeout(WITHIN_S):
         while not probing.probes[probing.three.name]:
             await probing.wait_rounds(1)
+
+
+@pytest.mark.parametrize("source", ["gateway", "probe", "image"])
+async def test_database_is_reported_only_if_it_stays_unready(
+    probing: ProberHarness, monkeypatch: pytest.MonkeyPatch, source: str
+) -> None:
+    def skip_time(seconds: float) -> None:
+        monkeypatch.setattr("iarnet.monitoring.liveness.loop_time", lambda: loop_time() + seconds)
+
+    await probing.wait_rounds()
+    spec = probing.three.model_copy(update={"kind": "database", "health": None if source == "image" else CHECK})
+    probing.prober.update_instance(instance := await probing.deploy_and_record(spec))
+    await probing.wait_rounds()
+    if source == "gateway":
+        for seconds, is_ready in ((0, False), (200, True), (400, False)):  # a success starts the wait again
+            skip_time(seconds)
+            probing.gateway.results = {spec.name: is_ready}
+            await probing.wait_rounds()
+    elif source == "probe":
+        while probing.probes[spec.name] < 2:
+            await probing.wait_rounds(1)
+        probing.provider.break_readiness(spec.name)
+    else:
+        assert await probing.prober.defer_event(
+            ProviderEvent(provider_id="memory", kind="unhealthy", instance=instance)
+        )
+    await probing.wait_rounds(10)
+    assert probing.unhealthy == []
+    skip_time(800)
+    await probing.wait_rounds()
+    assert probing.unhealthy == [spec.name]

@@ -12905,8 +12905,9 @@ export interface components {
         };
         /**
          * HealthCheck
-         * @description Readiness and liveness check of an instance. `retries` consecutive failures make it unhealthy.
+         * @description Readiness and liveness check of an instance. `retries` consecutive failures make it unready.
          *
+         *     It is restarted once it has been unready for `restart_after_s`: by default 300 if it holds data, and otherwise 0.
          *     The type `grpc` uses the grpc.health.v1 protocol, for one `service` or for the whole server. A check that is
          *     `startup_only` runs until the instance is ready, and a TCP check of the same port replaces it afterward.
          */
@@ -12951,6 +12952,8 @@ export interface components {
              * @default 3
              */
             retries: number;
+            /** Restart After S */
+            restart_after_s: number | null;
             /**
              * Startup Only
              * @default false
@@ -14713,7 +14716,8 @@ export interface components {
          *     - `pull` pulls or transfers `image`, or the one in `image_pin`, to a provider that lacks it.
          *     - `serve` makes the gateway listen on `serves` and route to the instances in `admits`, on a network sized for
          *       `network_size` instances.
-         *     - `deploy` creates or adopts an instance and waits for the condition `until`.
+         *     - `deploy` creates or adopts an instance and waits for the condition `until`. A job that `is_skipped` is only
+         *       recorded as completed.
          *     - `ready` waits for an instance that is already deployed. Either withdraws the component's endpoints on the
          *       unreachable providers in `supersedes` when it admits the instance. With `port_discovery`, either first watches
          *       whether the instance opens a port.
@@ -14788,6 +14792,11 @@ export interface components {
              * @default false
              */
             hold: boolean;
+            /**
+             * Is Skipped
+             * @default false
+             */
+            is_skipped: boolean;
             /**
              * Volumes
              * @default []
@@ -18485,11 +18494,16 @@ export interface components {
          * @description Rollback request.
          *
          *     `revision` defaults to the last successful revision before the current one, or before a failed deployment that is
-         *     held.
+         *     held. Jobs that have completed for that revision, such as migrations, run again only with `run_jobs`.
          */
         RollbackBody: {
             /** Revision */
             revision?: number | null;
+            /**
+             * Run Jobs
+             * @default false
+             */
+            run_jobs?: boolean;
             /**
              * On Failure
              * @default auto
