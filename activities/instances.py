@@ -117,6 +117,7 @@ class InstanceActivities:
             try:
                 await deliver_image(provider, self._images, spec.image, spec.image_pin, spec.project)
                 await self._firewall.prepare_start(provider, spec)
+                await self._record_job(spec, is_complete=False)  # even one that fails may have migrated something
                 async with self._handling(provider.info.id, spec.name, EXPECTED_DEPLOY_EVENTS):
                     deployed = await provider.deploy(spec)
                     instance = deployed.model_copy(update={"notes": ()})
@@ -190,6 +191,11 @@ class InstanceActivities:
             if operation.volumes:
                 await self._store.volumes.delete(op_input.app, operation.provider_id, operation.volumes)
 
+    async def _record_job(self, spec: InstanceSpec, *, is_complete: bool) -> None:
+        if spec.kind == "job":
+            version = compute_job_version(spec)
+            await self._store.apps.record_job(spec.app, spec.component, version, is_complete=is_complete)
+
     async def _skip_job(self, provider: Provider, spec: InstanceSpec) -> Instance:
         """Record a job as completed, so that status, backups and later plans treat it like one that has run."""
         if (failed := await provider.inspect(spec.name)) and failed.app == spec.app:
@@ -236,8 +242,8 @@ class InstanceActivities:
         fault_injection.crash_if_fault_armed("instance.ready")
         if instance != recorded:
             await self._store.instances.record(instance)
-        if spec.kind == "job" and spec.is_completed_by(instance):
-            await self._store.apps.record_job(spec.app, spec.component, compute_job_version(spec))
+        if spec.is_completed_by(instance):
+            await self._record_job(spec, is_complete=True)
         if op_input.operation.until == "healthy" and not spec.is_completed_by(instance):
             is_served = spec.component in spec.gateway_hosts
             admitted = await _with_listening_ports(provider, instance) if is_served else instance

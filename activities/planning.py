@@ -50,8 +50,9 @@ from iarnet.models.provider import ProviderState
 from iarnet.models.workflow_io import ChangeRequest, SelectProvidersRequest
 from iarnet.planning.completed_jobs import (
     describe_skipped_jobs,
-    forget_skipped_jobs,
-    list_updated_jobs,
+    invalidate_jobs,
+    list_changed_jobs,
+    list_clients_of_empty_databases,
     skip_completed_jobs,
 )
 from iarnet.planning.dependency_graph import dependency_closure
@@ -280,7 +281,9 @@ class PlanningActivities:
         operations, kept = diff_instances(
             InstanceDiffInput(
                 desired=desired,
-                actual=staging.exclude_from(forget_skipped_jobs(snapshot.actual) if runs_jobs else snapshot.actual),
+                actual=staging.exclude_from(
+                    invalidate_jobs(revision, snapshot.actual) if runs_jobs else snapshot.actual
+                ),
                 edges=revision.edges,
                 old_edges=await self._old_edges(prepare, snapshot),
                 rolling_back=prepare.compensation,
@@ -298,8 +301,16 @@ class PlanningActivities:
             modes = await self._revisions.select_port_discovery(revision, snapshot.previous)
             operations = tuple(add_port_discovery(operations, modes))
         if not runs_jobs:
-            requested = list_updated_jobs(request, snapshot.previous, revision)
-            operations = skip_completed_jobs(operations, request, snapshot.completed_jobs, requested)
+            operations = skip_completed_jobs(
+                operations,
+                request,
+                snapshot.completed_jobs,
+                changed=list_changed_jobs(snapshot.previous, revision),
+                # A move brings the volumes along.
+                required=()
+                if prepare.pins
+                else list_clients_of_empty_databases(revision, operations, snapshot.volumes),
+            )
         rollout_notes = rollouts.draft(revision, operations, kept, self._clock())
         operations, kept = operations + staging.operations, kept + staging.kept
         if isinstance(self._images, ImageAccess) and not prepare.compensation:

@@ -10,9 +10,17 @@ from activities.heartbeat import auto_heartbeat
 from activities.options import SHARED_TASK_QUEUE, WORKFLOW_TASK_TIMEOUT
 from iarnet.apps.rollouts.lifecycle import Readings, activate_rollout, advance_rollout, close_rollout
 from iarnet.apps.rollouts.replicas import SCALING_CAUSES, record_scaling, scale_stable_revision
-from iarnet.errors import GatewayError, NotFound
+from iarnet.errors import (
+    ChangeInProgress,
+    GatewayError,
+    GatewayUnavailable,
+    NodeUnreachable,
+    NotFound,
+    ProviderUnavailable,
+)
 from iarnet.models.access import ACTOR_MEMO_KEY, SYSTEM_ACTOR
 from iarnet.models.activity_io import FinishChangeInput
+from iarnet.models.deployment import DeploymentFailure
 from iarnet.models.rollout import ACTIVE_STATUSES, ENDING_STATUSES, Rollout, RolloutRequest, RolloutStatus
 from iarnet.runtime import fault_injection
 from iarnet.store.base import Clock, Store
@@ -21,6 +29,9 @@ from iarnet.traffic.gateway.base import Gateway
 _REFRESH_TIMEOUT_S = 3.0
 _CRASH_EVENTS = ("instance.restarted", "instance.restart-failed", "instance.crash-loop")
 _RECENT_EVENTS = 100
+_TRANSIENT_CODES = {
+    each.__name__ for each in (ChangeInProgress, GatewayUnavailable, NodeUnreachable, ProviderUnavailable)
+}
 
 
 async def wake_rollout_workflow(client: Client, app: str, id: str) -> None:
@@ -55,11 +66,11 @@ async def settle_rollout(store: Store, gateway: Gateway, finish: FinishChangeInp
             serving = await store.revisions.get(before.app, before.serving_revision)
             assert serving is not None, "the revisions of an open rollout are stored"
             await store.apps.set_revision(before.app, serving.number, deployment.epoch, serving.commit)
-        elif before.must_end and deployment.cause == "rollout":
+        if before.must_end and deployment.cause == "rollout":
             await store.apps.set_status(before.app, "degraded", deployment.epoch)
             outcome["reason"] = (
                 f"{before.reason}; r{before.serving_revision} is incomplete: {before.problem} "
-                f"Fix that, and run `iarnet start {before.app}`."
+                f"Fix that, and run `iarnet restart {before.app}`."
             )
         rollout = await store.rollouts.update(before.id, lambda r: close_rollout(r.model_copy(update=outcome), now))
     elif before.id == deployment.id and is_deployed:
@@ -124,12 +135,15 @@ class RolloutActivities:
         return rollout.serving_revision if rollout.status in ENDING_STATUSES else 0
 
     @activity.defn
-    async def report_rollout_problem(self, id: str, problem: str) -> None:
+    async def report_rollout_problem(self, id: str, failure: DeploymentFailure) -> None:
         """Record why the rollout could not be ended, unless it has ended meanwhile."""
+
+        def record(rollout: Rollout) -> Rollout:
+            failures = rollout.failures + (failure.code not in _TRANSIENT_CODES)
+            return rollout.model_copy(update={"problem": failure.message, "failures": failures})
+
         with suppress(NotFound):
-            await self._store.rollouts.update(
-                id, lambda r: r.model_copy(update={"problem": problem, "failures": r.failures + 1})
-            )
+            await self._store.rollouts.update(id, record)
 
     async def _read_counters(self, app: str) -> Readings | None:
         try:

@@ -91,7 +91,7 @@ class Rollout:
             raise_if_cancelled()
             await workflow.execute_local_activity_method(
                 RolloutActivities.report_rollout_problem,
-                args=[self._request.id, to_deployment_failure(error).message],
+                args=[self._request.id, to_deployment_failure(error)],
                 **LOCAL_ACTIVITY_OPTIONS,
             )
             self._changed = False  # the failed change has signaled too

@@ -359,6 +359,8 @@ async def _find_request_to_retry(store: Store, app: str) -> ChangeRequest | None
         return None
     last = next(_retry_candidates(changes), changes[0])
     stored = await store.deployments.get_request(last.id)
+    if stored and last.cause == "scale":  # its revision may be that of an aborted rollout
+        stored = stored.model_copy(update={"revision": await _last_running_revision(store, app)})
     if stored and last.cause != "migrate":
         return trim_request_for_retry(stored, last)
     # A migration specifies no revision, and a deployment may have no stored request.

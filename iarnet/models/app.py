@@ -34,12 +34,18 @@ class AppOverrides(Value):
     inherited: tuple[str, ...] = Field(default=(), exclude_if=lambda keys: not keys)
 
 
+class JobHistory(Value):
+    """The versions of a job that have `completed`, oldest first, and the one that was started last."""
+
+    completed: tuple[str, ...] = ()
+    last_started: str = ""
+
+
 class App(Value):
     """An application: a Git source, its overrides and its current state.
 
     `epoch` is incremented by the first activity of each change. `revision` is the running revision, or 0 if there is
-    none. The status is `importing` only during the first import. `completed_jobs` has the versions of each job that
-    have completed, oldest first.
+    none. The status is `importing` only during the first import.
     """
 
     name: AppName
@@ -52,7 +58,7 @@ class App(Value):
     commit: str | None = None
     revision: int = 0
     epoch: int = 0
-    completed_jobs: dict[str, tuple[str, ...]] = {}
+    completed_jobs: dict[str, JobHistory] = {}
     created_at: Timestamp
     updated_at: Timestamp
 

@@ -72,7 +72,7 @@ class Rollout(Value):
         step: The index of the current step, which began at `step_started_at`.
         reason: Why it has its status, and `actor` who caused that.
         problem: Why the removal of the other revision has failed. It is tried again.
-        failures: How often it has failed.
+        failures: How often it has failed, other than by an outage or a held lock.
         ending_deployment: The ID of the change that removes the other revision.
         is_superseded: That change deploys a third revision.
     """

@@ -7,7 +7,7 @@ from pydantic import ValidationError
 from sqlalchemy import Connection, Row, bindparam, func, select, update
 
 from iarnet.errors import AlreadyExists, InvalidInput, NotFound, StaleEpoch
-from iarnet.models.app import App, AppOverrides, AppStatus
+from iarnet.models.app import App, AppOverrides, AppStatus, JobHistory
 from iarnet.models.control import ControlEntry
 from iarnet.models.project import DEFAULT_PROJECT, ProjectFilter
 from iarnet.models.source import GitSource
@@ -105,13 +105,16 @@ class SqlAppRepository:
 
         await self._database.write_serializable(work)
 
-    async def record_job(self, name: str, component: str, version: str) -> None:
+    async def record_job(self, name: str, component: str, version: str, *, is_complete: bool) -> None:
         """Read and write the `completed_jobs` column in one serializable transaction."""
 
         def work(connection: Connection) -> None:
             jobs = read_app(connection, name).completed_jobs
-            history = (*(each for each in jobs.get(component, ()) if each != version), version)
-            update_app(connection, name, {"completed_jobs": jobs | {component: history[-_MAX_COMPLETIONS:]}})
+            completed = jobs.get(component, JobHistory()).completed
+            if is_complete:
+                completed = (*(each for each in completed if each != version), version)[-_MAX_COMPLETIONS:]
+            history = JobHistory(completed=completed, last_started=version)
+            update_app(connection, name, {"completed_jobs": jobs | {component: history}})
 
         await self._database.write_serializable(work)
 

@@ -23,7 +23,7 @@ from iarnet.models.access import ExtraPermission
 from iarnet.models.alert import AlertRecord, DeliveryStatus, Notification, Receiver, Silence
 from iarnet.models.alert_rule import AlertRule
 from iarnet.models.analysis import Analysis
-from iarnet.models.app import AppEvent, AppOverrides, Revision
+from iarnet.models.app import AppEvent, AppOverrides, JobHistory, Revision
 from iarnet.models.app_log import RetainedLine
 from iarnet.models.app_traffic import AppMesh, BorrowedTraffic
 from iarnet.models.autoscaler import AutoscalerState, ScalingPolicy
@@ -164,7 +164,7 @@ apps = Table(
     Column("description", Text, nullable=False, server_default=text("''")),
     Column(
         "completed_jobs",
-        JsonDocument(dict[str, tuple[str, ...]]),
+        JsonDocument(dict[str, JobHistory]),
         nullable=False,
         server_default=text("'{}'"),
     ),

@@ -125,13 +125,13 @@ async def test_a_failure_keeps_the_application_running_and_is_retried_with_a_sma
     assert await app.list_events() == [("failed", 2, 10)]
 
 
-async def test_an_open_rollout_and_a_stop_pause_scaling(app: ScaledApp) -> None:
+async def test_a_starting_rollout_and_a_stop_pause_scaling(app: ScaledApp) -> None:
     await app.set_policy(min_replicas=3)
     for status in ("deploying", "stopped", "degraded"):
         await app.store.apps.set_status(app.name, status)
         assert (await app.evaluate()).condition == "paused"
     await app.store.apps.set_status(app.name, "running")
-    await app.store.rollouts.start(build_rollout(app=app.name))
+    await app.store.rollouts.start(build_rollout(app=app.name, status="starting"))
     assert "Rollout" in (await app.evaluate()).message
     assert app.requests == []
 

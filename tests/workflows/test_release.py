@@ -274,14 +274,11 @@ async def test_a_change_can_be_cancelled_at_any_moment(harness: ReleaseHarness) 
         for app, run in runs.items():
             error = await wait_for_error(run)
             assert isinstance(error, CancelledError), (due[app], error)
-            assert (await harness.instances(app)).keys() == (all_instance_names(app, 1) if app in over else set()), (
-                due[app]
-            )
+            restored = await list_restored(harness, app)
+            assert restored == (all_instance_names(app, 1) if app in over else set()), due[app]
             assert (await harness.last_deployment(app)).status == "cancelled"
             assert (await harness.store.apps.get(app)).status == ("running" if app in over else "stopped")
-            assert {x.instance for x in await harness.store.ledger.list_leases(app=app)} == (
-                await harness.instances(app)
-            ).keys()
+            assert {x.instance for x in await harness.store.ledger.list_leases(app=app)} == restored
     assert seen == set(due)
     assert [name for name in harness.last_replicas_removed if "-over" in name] == []
     await harness.end_watches(*over)
@@ -301,7 +298,7 @@ async def test_cancelled_stop_restores_app(client: Client, harness: ReleaseHarne
         harness.before_step = cancel
         run = await client.start_workflow(kind, {"app": app}, id=f"change.{app}", task_queue="iarnet")
         assert isinstance(await wait_for_error(run), CancelledError)
-        assert (await harness.instances(app)).keys() == before.keys()
+        assert await list_restored(harness, app) == before.keys()
         assert (await harness.store.apps.get(app)).status == "running"
         await harness.end_watches(app)
 
@@ -348,7 +345,8 @@ async def test_stopped_app_stays_stopped_when_start_fails(client: Client, harnes
 
         harness.broken = set()
         assert await wait_for_error(await client.start_workflow("DeployApp", **start)) is None
-        assert (await harness.instances("asleep")).keys() == all_instance_names("asleep", 1)
+        assert await list_restored(harness, "asleep") == all_instance_names("asleep", 1)
+        assert instance_name("asleep", "migrate", 1) not in await harness.instances("asleep"), "r2 has migrated"
         await harness.end_watches("asleep")
 
 
@@ -381,3 +379,9 @@ async def test_reservations_do_not_expire_during_change(harness: ReleaseHarness)
             "long", 2
         )
         await harness.end_watches("long")
+
+
+async def list_restored(harness: ReleaseHarness, app: str) -> set[str]:
+    """Return the names of the containers and of the completed jobs. A job that a rollback skips has no container."""
+    records = await harness.store.instances.list_records(app)
+    return {*await harness.instances(app), *(each.instance.name for each in records if each.is_complete)}

@@ -190,6 +190,9 @@ class RolloutPlanner:
         if request.cause == "rollout" and (rollout is None or rollout.status in ACTIVE_STATUSES):
             hint = f"Check `iarnet rollout status {request.app}`."
             raise RolloutRefused(f"{request.app} has no rollout that is ending.", where=request.app, hint=hint)
+        if rollout is None and request.cause == "scale" and self._snapshot.previous:
+            # The request may name the new revision of a rollout that has been aborted since.
+            return _with_revision(prepare, self._snapshot.previous.number)
         if rollout is None or (request.cause == "rollback" and not prepare.compensation):
             return prepare
         # A request may have been built from the new revision just before that was aborted.
@@ -197,8 +200,10 @@ class RolloutPlanner:
             return prepare
         if prepare.pins and not prepare.compensation:
             raise build_open_rollout_error(rollout, "moved")
+        if request.cause in SCALING_CAUSES and rollout.status in ACTIVE_STATUSES and not self._is_scaling:
+            raise build_open_rollout_error(rollout, "scaled while an instance is down")
         number = rollout.revision if self._is_repair or self._is_scaling else rollout.serving_revision
-        return prepare.model_copy(update={"request": request.model_copy(update={"revision": number})})
+        return _with_revision(prepare, number)
 
     def _is_intact(self) -> bool:
         """Check that the open rollout is undecided, and that all its instances run on reachable providers."""
@@ -273,6 +278,10 @@ class RolloutPlanner:
         if not {instance.provider_id for instance in old} <= network.providers.keys():
             return "the application leaves the provider of its stable instances"
         return ""
+
+
+def _with_revision(prepare: PrepareChangeInput, number: int) -> PrepareChangeInput:
+    return prepare.model_copy(update={"request": prepare.request.model_copy(update={"revision": number})})
 
 
 def _is_release(request: ChangeRequest) -> bool:

@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 
-from iarnet.models.app import Revision
+from iarnet.models.app import JobHistory, Revision
 from iarnet.models.deployment import Deployment
 from iarnet.models.firewall import FirewallRule
 from iarnet.models.instance import Instance, InstanceSpec
@@ -44,7 +44,7 @@ class AppStateSnapshot:
         former: For an application without instances, IDs of the providers on which it last ran.
         entry_providers: The entry provider of each published component after the last successful change.
         aliases: For an adopted application, provider IDs by the names that its placement constraints may use.
-        completed_jobs: The versions of each job that have completed, oldest first.
+        completed_jobs: The versions of each job that have run.
     """
 
     states: dict[str, ProviderState]
@@ -62,7 +62,7 @@ class AppStateSnapshot:
     former: frozenset[str] = frozenset()
     entry_providers: Mapping[str, str] = field(default_factory=dict)
     aliases: Mapping[str, str] = field(default_factory=dict)
-    completed_jobs: Mapping[str, Sequence[str]] = field(default_factory=dict)
+    completed_jobs: Mapping[str, JobHistory] = field(default_factory=dict)
 
     @property
     def active(self) -> set[str]:

@@ -231,7 +231,10 @@ def _build_probes(spec: InstanceSpec, command: list[str]) -> Object:
     periodic |= {"periodSeconds": math.ceil(check.interval_s), "failureThreshold": check.retries}
     startup = probe | {"periodSeconds": 1, "failureThreshold": math.ceil(check.start_period_s) + _STARTUP_MARGIN_S}
     liveness = periodic | {"failureThreshold": check.retries + math.ceil(spec.restart_after_s / check.interval_s)}
-    return {"startupProbe": startup, "readinessProbe": periodic, "livenessProbe": liveness}
+    # No other pod could serve the clients of a database whose check is merely slow to start.
+    is_alone = spec.singleton or any(volume.is_exclusive for volume in spec.volumes)
+    readiness = liveness if is_alone and check.type == "command" else periodic
+    return {"startupProbe": startup, "readinessProbe": readiness, "livenessProbe": liveness}
 
 
 def _build_probe_handler(spec: InstanceSpec, check: HealthCheck, command: list[str]) -> Object:

@@ -57,8 +57,8 @@ class AppRepository(Protocol):
     async def set_overrides(self, name: str, overrides: AppOverrides) -> None:
         """Replace an app's overrides."""
 
-    async def record_job(self, name: str, component: str, version: str) -> None:
-        """Make `version` the last one of a job that has completed. The last 100 are kept. Raises `NotFound`."""
+    async def record_job(self, name: str, component: str, version: str, *, is_complete: bool) -> None:
+        """Record that a version of a job starts, or has completed. The last 100 are kept. Raises `NotFound`."""
 
     async def set_git(self, name: str, git: GitSource) -> None:
         """Replace an app's Git source."""
