@@ -9,6 +9,7 @@ from activities.errors import to_deployment_failure
 from activities.open_runs import describe_run
 from api.context import ApiContext
 from api.errors import to_iarnet_error
+from api.validation.reference_checks import require_no_rollout
 from iarnet.data.volumes.moves import load_move_state
 from iarnet.errors import Conflict, InsufficientCapacity, NotFound
 from iarnet.models.drain import (
@@ -65,6 +66,7 @@ async def load_drain_plan(context: ApiContext, source: ProviderState, target: Pr
         unused -= {(app, each.key) for each in state.volumes if any(is_volume_of(c, each.key) for c in holders)}
         placement = await contexts.load_for_app(app, [each.placement for each in components if each.placement])
         try:
+            await require_no_rollout(store, app, "moved")
             moves.append(
                 DrainMove(app=app, plan=planner.plan(state, await store.firewall.list_rules(app), placement))
             )

@@ -71,7 +71,7 @@ def promote_rollout(
     session = get_session(ctx)
     rollout = session.client.post("rollouts", app, _select(session, app, id)["id"], "promote", body={"force": force})
     kept = f"keeps running; `iarnet rollout abort {app}` switches back"
-    stable = f"r{rollout['stable_revision']} {kept if rollout['status'] == 'switched' else 'is removed'}"
+    stable = f"r{rollout['stable_revision']} {kept if rollout['status'] == 'switched' else 'is being removed'}"
     session.output.print_result(rollout, f"{app}: r{rollout['revision']} has all the traffic. {stable}.")
 
 
@@ -79,7 +79,7 @@ def abort_rollout(ctx: typer.Context, app: AppArgument, id: _IdArgument = "") ->
     """Send all requests to the stable revision, and remove the new one."""
     session = get_session(ctx)
     rollout = session.client.post("rollouts", app, _select(session, app, id)["id"], "abort")
-    text = f"{app}: r{rollout['stable_revision']} has all the traffic. r{rollout['revision']} is removed."
+    text = f"{app}: r{rollout['stable_revision']} has all the traffic. r{rollout['revision']} is being removed."
     session.output.print_result(rollout, text)
 
 

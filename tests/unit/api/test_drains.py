@@ -8,6 +8,7 @@ import pytest
 from api.context import ApiContext
 from iarnet.models.component import PlacementConstraints, Volume
 from iarnet.models.volume import VolumeRecord
+from tests.support.rollouts import build_rollout
 from tests.unit.api.conftest import COMMIT, DB, WEB
 from tests.unit.api.test_moves import add_provider
 
@@ -74,3 +75,12 @@ async def test_application_that_is_not_running_stays(
 @pytest.mark.parametrize(("target", "status"), [("memory", 409), ("nowhere", 404)])
 async def test_bad_target(client: httpx.AsyncClient, context: ApiContext, target: str, status: int) -> None:
     assert (await client.get(PLAN, params={"to": target})).status_code == status
+
+
+async def test_application_with_an_open_rollout_stays(client: httpx.AsyncClient, shop: ApiContext) -> None:
+    await shop.store.rollouts.start(build_rollout())
+    plan = (await client.get(PLAN)).json()
+    assert (plan["moves"], [each["reason"] for each in plan["remaining"]]) == (
+        [],
+        ["shop cannot be moved during rollout shop.2."],
+    )
