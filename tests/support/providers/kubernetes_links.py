@@ -1,5 +1,6 @@
 """A network link between test hosts and the test cluster, which otherwise has no way out."""
 
+import signal
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
@@ -21,7 +22,9 @@ def link_hosts(cluster: KubernetesCluster, *hosts: Host) -> Iterator[None]:
     assert hosts[0].uplink
     switch, router = hosts[0].uplink[0], _find_node(cluster.node_address)
     addresses = {node["status"]["addresses"][0]["address"] for node in cluster.get("nodes")["items"]}
-    with exclusive_lock(f"link-{cluster.node_address}"), ExitStack() as stack:
+    with ExitStack() as stack:
+        with _suspend_timeout():
+            stack.enter_context(exclusive_lock(f"link-{cluster.node_address}"))
         peer = ("peer", _INTERFACE, "netns", router.netns)
         switch.run("ip", "link", "add", "cluster", "up", "master", "br0", "type", "veth", *peer)
         stack.callback(switch.run, "ip", "link", "delete", "cluster")
@@ -34,6 +37,16 @@ def link_hosts(cluster: KubernetesCluster, *hosts: Host) -> Iterator[None]:
         for host in hosts:
             host.run("ip", "route", "add", "default", "via", _ROUTER)
         yield
+
+
+@contextmanager
+def _suspend_timeout() -> Iterator[None]:
+    """Stop the test's timer while it waits for another test, which has a timeout of its own."""
+    remaining_s, _ = signal.setitimer(signal.ITIMER_REAL, 0)
+    try:
+        yield
+    finally:
+        signal.setitimer(signal.ITIMER_REAL, remaining_s)
 
 
 def _find_node(address: str) -> Host:
