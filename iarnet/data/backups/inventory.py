@@ -1,13 +1,20 @@
-"""The instances of an application that hold data, according to the store."""
+"""The holders of an application's data, derived from its volumes, its revision and the instances that exist."""
 
-from collections.abc import Collection, Iterable, Sequence
-from dataclasses import dataclass
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from dataclasses import dataclass, replace
 
 from iarnet.data.resources.catalog import ResourceCatalog
+from iarnet.errors import NotFound
 from iarnet.models.activity_io import RestartInput
+from iarnet.models.app import App, Revision
+from iarnet.models.component import Volume
 from iarnet.models.instance import Instance, InstanceSpec
-from iarnet.models.resource_type import BackupCommands
-from iarnet.models.volume import build_volume_key, parse_image_volume_key
+from iarnet.models.plan import Plan
+from iarnet.models.resource_type import BackupCommands, ResourceType
+from iarnet.models.volume import VolumeRecord, build_image_volume_key, build_volume_key
+from iarnet.planning.bindings import insert_addresses, map_addresses
+from iarnet.planning.data_location import find_data_locations
+from iarnet.planning.desired_state import build_instance_specs, format_instance_name
 from iarnet.providers.container_inputs import list_volume_mounts, normalize_path
 from iarnet.store.base import Store
 
@@ -16,55 +23,95 @@ _SERVER_KINDS = ("database", "cache", "queue")
 
 @dataclass(frozen=True)
 class DataInstance:
-    """An instance that mounts volumes of its application.
+    """An instance that mounts volumes of its application, or that would if it were deployed.
 
     Attributes:
-        keys: The volumes that it can write, except those that the build fills with code.
+        instance: Its state is `removed` if it is not deployed.
+        spec: For a deleted application, it has only the volume, and no image.
         commands: Set if it is its component's only instance, and its type has them.
         is_server: It stores data for others, so it can run in isolation, and its files are consistent only at rest.
         rotate: For a resource whose files hold its password, the command that sets it.
+        has_failed: It has crashed or did not start, so its data may be damaged.
     """
 
     instance: Instance
     spec: InstanceSpec
-    keys: tuple[str, ...]
     commands: BackupCommands | None = None
     is_server: bool = False
     rotate: tuple[str, ...] | None = None
+    has_failed: bool = False
+
+    @property
+    def keys(self) -> tuple[str, ...]:
+        """The volumes that it can write, except those that the build fills with code."""
+        spec, mounted = self.spec, {*self.instance.volumes}
+        declared = {build_volume_key(spec.component, volume) for volume in spec.volumes if not volume.read_only}
+        code_paths = {normalize_path(path) for path in spec.container.code_volumes}
+        code = {key for path, key in map_volume_paths(spec, code_paths).items() if path in code_paths}
+        of_image = {*self.instance.image_volumes, *spec.image_volumes.keys.values()}
+        return tuple(sorted((declared | (of_image - code)) & mounted))
+
+    @property
+    def is_deployed(self) -> bool:
+        """Whether the instance exists, in any state."""
+        return self.instance.state != "removed"
+
+    @property
+    def is_running(self) -> bool:
+        """Whether the instance was running when it was last seen."""
+        return self.instance.state == "running"
+
+    def with_volumes(self, keys: Iterable[str]) -> "DataInstance":
+        """Return a copy that mounts these volumes."""
+        return replace(self, instance=self.instance.model_copy(update={"volumes": tuple(sorted({*keys}))}))
 
 
-async def load_data_instances(store: Store, catalog: ResourceCatalog, app: str) -> list[DataInstance]:
-    """Return the instances with volumes, those with dump commands and other servers first.
+async def load_data_instances(
+    store: Store, catalog: ResourceCatalog, app: str, plan: Plan | None = None
+) -> list[DataInstance]:
+    """Return the holders of an application's volumes, those with dump commands and other servers first.
+
+    The application may be stopped or deleted. The instances that `plan` deploys take the place of their
+    predecessors, and are returned even if they have no volume yet.
 
     Raises:
         PrerequisiteMissing: The application is a resource whose type is not loaded.
     """
-    from iarnet.data.resource_types.catalog import find_type_by_image
-
+    records, owner = await store.volumes.list(app), await store.installation.get_or_create_owner("")
+    try:
+        stored = await store.apps.get(app)
+    except NotFound:
+        newest = {record.key: record for record in sorted(records, key=lambda record: record.epoch)}
+        return [_build_leftover(newest[key], number, owner) for number, key in enumerate(sorted(newest))]
+    planned = [
+        _build_undeployed(op.spec.model_copy(update={"project": stored.project}), op.provider_id, records)
+        for op in (plan.operations if plan else ())
+        if op.kind == "deploy" and op.spec
+    ]
+    found = _add_missing(planned, await _load_deployed(store, app, records))
+    if revision := await find_last_revision(store, stored):
+        found = _add_missing(found, _derive_from_revision(stored, revision, records, owner))
     resource = await store.resources.find(app)
-    instances = await store.instances.list(app=app)
-    found = []
-    for instance in instances:
-        if not (instance.volumes and (spec := await store.instances.get_spec(instance.name))):
-            continue
-        kind = catalog.get_type_of(resource) if resource else find_type_by_image(spec.image)
-        is_single = sum(each.component == instance.component for each in instances) == 1
-        # A worker with a database's image is usually a client, such as a script that runs `psql`.
-        is_server = not (kind and kind.binding.mount) if resource else spec.kind in _SERVER_KINDS
-        commands = kind.backup if kind and is_single and (resource or is_server) else None
-        rotate = kind.rotate if kind and resource else None
-        found.append(DataInstance(instance, spec, _list_data_keys(instance, spec), commands, is_server, rotate))
-    return sorted(found, key=lambda each: (not each.commands, not each.is_server, each.instance.name))
+    resource_type = catalog.get_type_of(resource) if resource else None
+    holders = [_classify(each, found, resource_type) for each in found if each.instance.volumes or each in planned]
+    return sorted(holders, key=lambda each: (not each.commands, not each.is_server, each.instance.name))
+
+
+async def find_last_revision(store: Store, app: App) -> Revision | None:
+    """Return the revision that runs or ran last, or else the one that was tried last."""
+    if app.revision:
+        return await store.revisions.get(app.name, app.revision)
+    return next(iter(await store.revisions.list(app.name, limit=1)), None)
 
 
 def list_users(instances: Sequence[DataInstance], volumes: Collection[tuple[str, str]]) -> tuple[RestartInput, ...]:
-    """Return the instances that mount any of the volumes, given by provider and key. Jobs have already ended."""
+    """Return the deployed instances that mount any of the volumes, given by provider and key. Jobs have ended."""
     return tuple(
         RestartInput(app=i.app, component=i.component, instance=i.name, provider_id=i.provider_id, reason="paused")
         for i in (
             each.instance
             for each in instances
-            if each.spec.kind != "job" and not each.instance.is_complete(each.spec)
+            if each.is_deployed and each.spec.kind != "job" and not each.instance.is_complete(each.spec)
         )
         if any((i.provider_id, key) in volumes for key in i.volumes)
     )
@@ -75,9 +122,81 @@ def map_volume_paths(spec: InstanceSpec, image_paths: Iterable[str]) -> dict[str
     return {mount.path: mount.key for mount in list_volume_mounts(spec, (*image_paths, *spec.image_volumes.keys))}
 
 
-def _list_data_keys(instance: Instance, spec: InstanceSpec) -> tuple[str, ...]:
-    declared = {build_volume_key(spec.component, volume) for volume in spec.volumes if not volume.read_only}
-    code_paths = {normalize_path(path) for path in spec.container.code_volumes}
-    code = {key for path, key in map_volume_paths(spec, code_paths).items() if path in code_paths}
-    of_image = {key for key in instance.volumes if parse_image_volume_key(key)} | {*spec.image_volumes.keys.values()}
-    return tuple(sorted((declared | (of_image - code)) & {*instance.volumes}))
+async def _load_deployed(store: Store, app: str, records: Sequence[VolumeRecord]) -> list[DataInstance]:
+    found = []
+    for instance in await store.instances.list(app=app):
+        if spec := await store.instances.get_spec(instance.name):
+            has_failed = instance.state != "running" and not instance.is_complete(spec)
+            holder = DataInstance(instance, spec, has_failed=has_failed)
+            if has_failed and not instance.volumes:  # one that is pending or lost reports none
+                holder = holder.with_volumes(_list_recorded_keys(spec, instance.provider_id, records))
+            found.append(holder)
+    return found
+
+
+def _derive_from_revision(
+    app: App, revision: Revision, records: Sequence[VolumeRecord], owner: str
+) -> Iterator[DataInstance]:
+    for component in revision.components:
+        scaled = component.model_copy(update={"replicas": max(1, component.replicas)})
+        has_failed = bool(component.replicas) and app.status in ("failed", "degraded")
+        for replica, record in find_data_locations(scaled, records, (), ()).items():
+            spec = build_instance_specs(revision, scaled, {}, owner, app.epoch)[replica]
+            spec = insert_addresses(spec, map_addresses(revision)).model_copy(update={"project": app.project})
+            yield replace(_build_undeployed(spec, record.provider_id, records), has_failed=has_failed)
+
+
+def _add_missing(found: Sequence[DataInstance], others: Iterable[DataInstance]) -> list[DataInstance]:
+    replicas = {(each.spec.component, each.spec.replica) for each in found}
+    return [*found, *(each for each in others if (each.spec.component, each.spec.replica) not in replicas)]
+
+
+def _build_leftover(record: VolumeRecord, number: int, owner: str) -> DataInstance:
+    component = record.key.partition("/")[0].replace("_", "-")
+    spec = InstanceSpec(
+        name=format_instance_name(record.app, component, 1, number),
+        app=record.app,
+        component=component,
+        kind="worker",
+        owner=owner,
+        revision=1,
+        replica=0,
+        epoch=record.epoch,
+        image="",
+        volumes=(Volume(name="data", key=record.key, path="/data"),),
+    )
+    return _build_undeployed(spec, record.provider_id, [record])
+
+
+def _build_undeployed(spec: InstanceSpec, provider_id: str, records: Sequence[VolumeRecord]) -> DataInstance:
+    instance = Instance(
+        **spec.model_dump(include={"name", "app", "component", "replica", "revision", "epoch", "image"}),
+        provider_id=provider_id,
+        spec_hash=spec.spec_hash,
+        state="removed",
+        volumes=_list_recorded_keys(spec, provider_id, records),
+    )
+    return DataInstance(instance, spec)
+
+
+def _list_recorded_keys(spec: InstanceSpec, provider_id: str, records: Iterable[VolumeRecord]) -> tuple[str, ...]:
+    """Return a spec's volumes on a provider, without image volumes at paths that now hold code or another mount."""
+    owner, named = spec.image_volumes.owner or spec.component, {*map_volume_paths(spec, ()).values()}
+    covered = (*(volume.path for volume in spec.volumes), *spec.container.tmpfs)
+    unused = {build_image_volume_key(owner, spec.replica, path) for path in covered}
+    # The key of a code volume ends with a digest of its image.
+    code = {build_image_volume_key(owner, spec.replica, p).rpartition("-")[0] for p in spec.container.code_volumes}
+    keys = (record.key for record in records if record.provider_id == provider_id and spec.can_mount(record.key))
+    return tuple(key for key in keys if key in named or not (key in unused or key.rpartition("-")[0] in code))
+
+
+def _classify(holder: DataInstance, found: Sequence[DataInstance], resource: ResourceType | None) -> DataInstance:
+    from iarnet.data.resource_types.catalog import find_type_by_image
+
+    spec = holder.spec
+    kind = resource or find_type_by_image(spec.image)
+    is_single = sum(each.spec.component == spec.component for each in found) == 1
+    # A worker with a database's image is usually a client, such as a script that runs `psql`.
+    is_server = not resource.binding.mount if resource else spec.kind in _SERVER_KINDS
+    commands = kind.backup if kind and is_single and (resource or is_server) else None
+    return replace(holder, commands=commands, is_server=is_server, rotate=resource.rotate if resource else None)

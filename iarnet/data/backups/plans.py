@@ -30,7 +30,7 @@ async def build_backup(store: Store, request: BackupRequest, *, run_id: str, act
     """Return the record of a new backup.
 
     Raises:
-        NotFound: The application or the target does not exist.
+        NotFound: The target does not exist, or neither the application nor a volume of it.
         Conflict: An instance is paused, or a restore has left incomplete data.
         InvalidInput: The name is that of a resource whose data IARNet does not hold.
     """
@@ -38,18 +38,18 @@ async def build_backup(store: Store, request: BackupRequest, *, run_id: str, act
     if resource and resource.kind != "template":
         hint = "Back it up with the tools of whoever runs it."
         raise InvalidInput(f"IARNet does not hold the data of {request.app}.", where=request.app, hint=hint)
-    app = await store.apps.get(request.app)
+    app, project = request.app, await _find_project(store, request.app)
     if request.cause != "restore":
-        await _require_complete_data(store, app.name)
-    scheduled = [each.target for each in await store.backup_policies.list_schedules(app=app.name) if each.enabled]
+        await _require_complete_data(store, app)
+    scheduled = [each.target for each in await store.backup_policies.list_schedules(app=app) if each.enabled]
     target = request.target or next(iter(scheduled), LOCAL_TARGET)
     if target != LOCAL_TARGET:
-        await store.backup_policies.get_target(app.project, target)
+        await store.backup_policies.get_target(project, target)
     return Backup(
         # An upgrade's run also records a restore, and the backup that precedes it has the usual ID.
         id=derive_record_id(run_id[::-1][:12] if request.cause == "upgrade" else run_id),
-        app=app.name,
-        project=app.project,
+        app=app,
+        project=project,
         resource=ResourceOrigin(type=resource.type, settings=resource.settings) if resource else None,
         target=target,
         cause=request.cause,
@@ -64,12 +64,12 @@ def plan_backup(id: str, instances: Sequence[DataInstance], options: BackupOptio
 
     Raises:
         InvalidComponent: A requested component has no volumes.
-        Conflict: Nothing with a volume is deployed, or a volume exists on several providers.
+        Conflict: The application has no volume, or a volume exists on several providers.
     """
     holders = [each for each in instances if each.keys]
     if not holders:
-        hint = f"Only the volumes of instances are backed up. If it is stopped, run `iarnet start {options.app}`."
-        raise Conflict(f"{options.app} is stopped, or has no volume.", where=options.app, hint=hint)
+        hint = f"Only volumes are backed up. See `iarnet volumes ls {options.app}`."
+        raise Conflict(f"{options.app} has no volume.", where=options.app, hint=hint)
     _require_components(options.components, {each.spec.component for each in holders}, options.app)
     sources: list[PartSource] = []
     covered: dict[str, str] = {}
@@ -83,7 +83,7 @@ def plan_backup(id: str, instances: Sequence[DataInstance], options: BackupOptio
                 raise Conflict(f"Volume {key} exists on several providers.", where=key, hint=hint)
         is_stopped = each.is_server if options.stop is None else options.stop
         archives = [source.model_copy(update={"volume": key, "is_stopped": is_stopped}) for key in keys]
-        sources += [source] if each.commands else archives
+        sources += [source] if each.commands and each.is_running else archives
     stopped = {(each.provider_id, each.volume) for each in sources if each.is_stopped}
     return BackupPlan(id=id, sources=tuple(sources), paused=list_users(instances, stopped))
 
@@ -138,7 +138,7 @@ async def plan_restore(store: Store, catalog: ResourceCatalog, request: RestoreR
     """
     backup = await check_restore(store, request)
     await _require_same_data_directory(store, catalog, backup, request)
-    instances = await load_data_instances(store, catalog, request.app)
+    instances = [each for each in await load_data_instances(store, catalog, request.app) if each.is_deployed]
     units: dict[tuple[str, str], RestoreUnit] = {}
     for index, part in enumerate(backup.parts):
         if request.components and part.component not in request.components:
@@ -175,6 +175,12 @@ async def _require_same_data_directory(
     if resource_type.upgrade == "restore" and before != now:
         message = f"Backup {backup.id} has the files of version {before}, which version {now} cannot read."
         raise Conflict(message, where=request.app, hint="Restore it under a new name, with --as.")
+
+
+async def _find_project(store: Store, app: str) -> str:
+    """Return the project of an application, or of the volumes that its deletion has kept. Raises `NotFound`."""
+    project = await store.projects.find_project(Resource(kind="app", name=app))
+    return project if project and await store.volumes.list(app) else (await store.apps.get(app)).project
 
 
 async def _require_complete_data(store: Store, app: str) -> None:

@@ -65,7 +65,7 @@ class VolumeHelpers:
         """Record and start a helper. One of an earlier attempt is replaced, which ends the commands in it.
 
         Raises:
-            NotFound: The application does not exist, or a volume that is only to be read.
+            NotFound: A volume that is only to be read does not exist.
             VolumeUnavailable: The node was restored, and a volume may have moved since its backup.
             ImageUnavailable: The provider cannot get the helper's image.
             IarnetError: As `Provider.deploy`.
@@ -150,7 +150,7 @@ class VolumeHelpers:
         if image_store := get_image_store(provider):
             await image_store.ensure_image(self._image, select_image_source(self._images, provider))
         await self._store.volume_helpers.record(helper)
-        epoch = (await self._store.apps.get(helper.app)).epoch
+        epoch, _ = await self._read_epoch(helper.app)
         spec = build_helper_spec(helper, provider, image=self._image, owner=self._owner, epoch=epoch)
         await provider.remove(helper.name, epoch)
         await provider.wait_ready(spec, "started", await provider.deploy(spec))

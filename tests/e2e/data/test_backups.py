@@ -278,11 +278,6 @@ def test_schedule_backs_up_to_s3_and_applies_its_retention(
     assert "BackupTargetUnavailable" in running.cli("backups", "restore", second, "--yes").err
     assert (list_good(), run_script(running, "memo", "cat /data/note")) == ([second], "kept")
 
-    running.ok("stop", "memo")
-    assert run_schedule(running, "memo") != 0
-    assert "missed: memo is stopped" in " ".join(running.ok("events", "memo").out.split())
-    assert list_good() == [second]
-
 
 @pytest.mark.timeout(900)  # includes starting the shared cluster
 def test_postgres_is_restored_on_kubernetes(kube: KubernetesCluster, tmp_path: Path) -> None:
