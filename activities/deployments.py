@@ -8,6 +8,7 @@ from activities.node_selection import NodeSelector
 from activities.rollouts import settle_rollout
 from iarnet.analysis.service.base import is_analysis_current
 from iarnet.analysis.service.cache import find_analysis
+from iarnet.apps.environments.preview_databases import needs_databases
 from iarnet.apps.prepare.revisions import revert_overrides
 from iarnet.data.resources.hints import adapt_failure
 from iarnet.errors import (
@@ -22,7 +23,7 @@ from iarnet.errors import (
 )
 from iarnet.models.activity_io import BeginChangeInput, FinishChangeInput
 from iarnet.models.app import AppEvent, AppOverrides, AppStatus
-from iarnet.models.deployment import Deployment
+from iarnet.models.deployment import Deployment, StartedDeployment
 from iarnet.models.instance import Instance
 from iarnet.models.workflow_io import AnalyzeRequest, ChangeRequest, ChangeResult
 from iarnet.monitoring.waiting_components import load_waiting_components
@@ -71,7 +72,7 @@ class DeploymentRecordActivities:
         self._gateway = gateway or NoopGateway()
 
     @activity.defn
-    async def begin_change(self, begin: BeginChangeInput) -> Deployment:
+    async def begin_change(self, begin: BeginChangeInput) -> StartedDeployment:
         """Increment the application's epoch and record the deployment. Idempotent per workflow run."""
         node = await self._select_node(begin.app)
         deployment = await self._store.deployments.begin(
@@ -79,7 +80,8 @@ class DeploymentRecordActivities:
         )
         fault_injection.crash_if_fault_armed("deployment.begun")
         await self._add_event(deployment, "change.started", f"{begin.cause}: deployment {deployment.id} started")
-        return deployment
+        is_needed = not deployment.previous_revision and await needs_databases(self._store, begin.app)
+        return StartedDeployment(**dict(deployment), needs_databases=is_needed)
 
     @activity.defn
     async def plan_retry(self, run_id: str) -> ChangeRequest:

@@ -3,13 +3,13 @@
 from datetime import timedelta
 from typing import Annotated
 
-from fastapi import APIRouter, Path, Response
+from fastapi import APIRouter, Path, Request, Response
 from pydantic import ConfigDict, Field
 
 from api.context import ApiContext
 from api.deps import ContextDep, StarterDep
 from api.errors import error_responses
-from api.permissions import PrincipalDep, require
+from api.permissions import PrincipalDep, authorize_resource, require
 from api.routes.apps import AppAccepted
 from api.routes.gateway_updates import require_gateway
 from api.runs.starter import RUN_EXAMPLE, RunAccepted
@@ -19,10 +19,12 @@ from api.views.environments import EnvironmentList, EnvironmentView, load_enviro
 from iarnet.apps.environments.previews import close_preview, open_preview
 from iarnet.apps.environments.promotions import find_base, load_promoted_revision, require_related
 from iarnet.errors import AlreadyExists, ChangeInProgress, Conflict, NotFound, PrerequisiteMissing, RefNotFound
+from iarnet.models.access import Action, Resource
 from iarnet.models.app import Promotion
 from iarnet.models.base import STRICT_NUMBER, AppName, StrictBoolean, Timestamp, Value
 from iarnet.models.environment import (
     NamePatterns,
+    PreviewDatabases,
     PreviewPolicy,
     PreviewSource,
     PreviewTtl,
@@ -34,6 +36,11 @@ from iarnet.sources.url import validate_ref
 router = APIRouter(prefix="/api/v1/apps/{app}", tags=["environments"])
 
 _PreviewName = Annotated[AppName, Path(description="The preview's application.", examples=["shop-pr-12"])]
+_DATABASE_ACTIONS: dict[PreviewDatabases, tuple[Action, ...]] = {
+    "none": (),
+    "empty": ("resource.create", "resource.bind"),
+    "backup": ("resource.create", "resource.bind", "backup.restore"),
+}
 _CREATION_ERRORS = (NotFound, Conflict, AlreadyExists, PrerequisiteMissing)
 
 
@@ -171,8 +178,14 @@ async def get_preview_policy(app: AppName, context: ContextDep) -> PreviewPolicy
     responses=error_responses(NotFound, Conflict, PrerequisiteMissing),
     dependencies=[require("app.create", "app"), require("app.configure", "app"), require("traffic.write", "app")],
 )
-async def set_preview_policy(app: AppName, policy: PreviewPolicy, context: ContextDep) -> PreviewPolicy:
-    """Replace the policy. Existing previews keep their domain and what they inherit."""
+async def set_preview_policy(
+    app: AppName, policy: PreviewPolicy, context: ContextDep, request: Request
+) -> PreviewPolicy:
+    """Replace the policy. Existing previews keep their domain, their databases and what they inherit.
+
+    Databases need the permissions `resource.create` and `resource.bind`, and from a backup also `backup.restore`.
+    """
+    await _authorize_databases(request, app, policy.databases)
     await context.store.apps.get(app)
     require_gateway(context)
     await context.store.environments.set_policy(app, policy)
@@ -188,11 +201,23 @@ async def set_preview_policy(app: AppName, policy: PreviewPolicy, context: Conte
     dependencies=[require("app.create", "app"), require("app.deploy", "app"), ORDINARY_APP],
 )
 async def create_preview(
-    app: AppName, body: CreatePreviewBody, context: ContextDep, starter: StarterDep, response: Response
+    app: AppName,
+    body: CreatePreviewBody,
+    context: ContextDep,
+    starter: StarterDep,
+    request: Request,
+    response: Response,
 ) -> PreviewAccepted:
-    """Create the preview of a branch or renew its TTL, and start deploying the branch's latest commit."""
-    head = await _resolve_branch(context, app, body.branch)
-    source, now = PreviewSource(branch=body.branch), context.clock()
+    """Create the preview of a branch or renew its TTL, and start deploying the branch's latest commit.
+
+    If the preview has databases, this needs the same permissions for them as setting the policy does.
+    """
+    environments, source = context.store.environments, PreviewSource(branch=body.branch)
+    await _authorize_databases(request, app, (await environments.get_policy(app)).databases)
+    existing = await environments.find(source.derive_names(app)[1])
+    if existing and existing.base == app and existing.preview:
+        await _authorize_databases(request, app, existing.preview.databases)
+    head, now = await _resolve_branch(context, app, body.branch), context.clock()
     environment = await open_preview(context.store, app, source, head, now, actor=starter.actor, ttl_s=body.ttl_s)
     assert environment.preview is not None, "it was saved as a preview"
     run = await starter.change("DeployApp", ChangeRequest(app=environment.app, orphan_volumes=True))
@@ -234,6 +259,11 @@ async def delete_preview(
     view = await load_environment_view(context, preview, environment)
     await close_preview(context.store, environment, context.clock(), actor=principal.name, reason="requested")
     return view.model_copy(update={"status": "deleting"})
+
+
+async def _authorize_databases(request: Request, app: str, databases: PreviewDatabases) -> None:
+    for action in _DATABASE_ACTIONS[databases]:
+        await authorize_resource(request, action, Resource(kind="app", name=app))
 
 
 async def _resolve_branch(context: ApiContext, app: str, branch: str) -> str:

@@ -2,6 +2,7 @@
 
 from typing import Protocol
 
+from iarnet.models.base import Value
 from iarnet.models.change_lock import Initiator
 from iarnet.models.workflow_io import ChangeRequest
 
@@ -17,3 +18,6 @@ class Changes(Protocol):
 
     async def submit(self, request: ChangeRequest, *, initiator: Initiator, actor: str = ...) -> None:
         """Start a change. Raises `ChangeInProgress`, or another `Conflict` or a `ProviderError` if it is refused."""
+
+    async def start(self, kind: str, request: Value, *, app: str, cause: str, initiator: Initiator) -> str:
+        """Start a workflow of the type `kind` under the lock of `app`, and return its run ID. Raises as `submit`."""

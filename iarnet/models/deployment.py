@@ -137,3 +137,9 @@ class Deployment(Value):
     started_at: Timestamp
     finished_at: Timestamp | None = None
     trace: str = ""
+
+
+class StartedDeployment(Deployment):
+    """A deployment as its workflow gets it. With `needs_databases`, it must first start those of a preview."""
+
+    needs_databases: bool = False

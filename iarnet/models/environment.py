@@ -10,6 +10,7 @@ from pydantic import Field, StringConstraints
 
 from iarnet.errors import InvalidInput, NotFound
 from iarnet.models.base import STRICT_NUMBER, AppName, StrictBoolean, Timestamp, Value
+from iarnet.models.resource_binding import BindingOptions
 
 BASE_ENVIRONMENT = "production"
 """The environment name of a base application."""
@@ -27,6 +28,7 @@ NamePatterns = Annotated[
 ]
 """Names, or shell-style patterns such as `feature/*`."""
 PreviewTtl = Annotated[int, Field(ge=1, le=MAX_PREVIEW_TTL_S, examples=[DEFAULT_PREVIEW_TTL_S]), STRICT_NUMBER]
+PreviewDatabases = Literal["none", "empty", "backup"]
 PreviewDomain = Annotated[
     str,
     StringConstraints(
@@ -47,6 +49,8 @@ class PreviewPolicy(Value):
         limit: The most previews that exist at a time.
         inherit_from: The environment whose settings a preview inherits. Null selects the base application.
         inherit_secrets: The names of the secret variables and files that it inherits too.
+        databases: What it gets in place of each resource that is bound to that environment: nothing, an empty
+            resource of its own, or one with the data of the latest backup.
     """
 
     pull_requests: StrictBoolean = False
@@ -57,6 +61,7 @@ class PreviewPolicy(Value):
     limit: Annotated[int, Field(ge=1, le=MAX_PREVIEWS), STRICT_NUMBER] = 5
     inherit_from: AppName | None = Field(default=None, examples=["shop-staging"])
     inherit_secrets: NamePatterns = Field(default=(), examples=[["SENTRY_DSN"]])
+    databases: PreviewDatabases = "none"
 
     def matches_branch(self, branch: str) -> bool:
         """Return whether a push to a branch creates a preview."""
@@ -87,13 +92,15 @@ class Preview(Value):
     """The state of a preview.
 
     `head` is the commit at which its branch was last seen. A deployment is due while `started` is less than
-    `requested`. Once it `is_deleting`, it cannot be renewed.
+    `requested`. Once it `is_deleting`, it cannot be renewed. `id` tells it from earlier previews of its name.
     """
 
     source: PreviewSource
     domain: str
     certificate: Literal["internal", "acme", "none"]
     expires_at: Timestamp
+    id: str = ""
+    databases: PreviewDatabases = "none"
     head: str = ""
     requested: int = 0
     started: int = 0
@@ -102,6 +109,26 @@ class Preview(Value):
     def is_expired(self, now: datetime) -> bool:
         """Return whether the preview is to be deleted."""
         return self.is_deleting or self.expires_at <= now
+
+
+class PreviewOwner(Value):
+    """The preview that has created a resource, by its application and its `Preview.id`."""
+
+    app: AppName
+    id: str
+
+    def derive_resource_name(self, source: str) -> str:
+        """Return the name of its resource in place of `source`, such as `shop-pr-12-main-3f9c1a`."""
+        return _append_digest(f"{self.app}-{source}", f"{self.app} {self.id} {source}")
+
+
+class PreviewDatabase(Value):
+    """A stored resource that the preview `app` gets in place of `source`. Without a backup, it starts empty."""
+
+    app: AppName
+    source: AppName
+    binding: BindingOptions
+    backup_id: str | None = None
 
 
 class Environment(Value):
@@ -141,5 +168,9 @@ def _to_app_name(text: str) -> str:
     name = re.sub(r"[^a-z0-9-]+", "-", text.lower()).rstrip("-")
     if name == text and len(name) <= _MAX_APP_NAME_LENGTH:
         return name
+    return _append_digest(name, text)
+
+
+def _append_digest(name: str, text: str) -> str:
     digest = hashlib.sha256(text.encode()).hexdigest()[:_DIGEST_LENGTH]
     return f"{name[: _MAX_APP_NAME_LENGTH - _DIGEST_LENGTH - 1].rstrip('-')}-{digest}"

@@ -7,6 +7,7 @@ from pydantic import StringConstraints
 from iarnet.errors import Conflict, NotFound
 from iarnet.models.access import SYSTEM_ACTOR
 from iarnet.models.base import AppName, ComponentName, Timestamp, Value
+from iarnet.models.environment import PreviewOwner
 from iarnet.models.project import DEFAULT_PROJECT
 
 ManagedKind = Literal["template", "external", "capacity", "plugin"]
@@ -43,6 +44,7 @@ class ManagedResource(Value):
         allows_local: Whether `url` may name the node's machine or a private network, as an administrator's may.
         configured_by: The node whose configuration file declares it, if any.
         allocation_id: The allocation that holds its capacity.
+        preview: The preview that has created it, with which it is deleted (decision 0264).
         is_deleting: Its deletion has begun, so nothing may be bound to it.
         is_upgrading: A major upgrade has begun and not ended, so nothing may write to it (decision 0180).
         upgrade_backup_id: The backup of that upgrade, once it is complete.
@@ -60,6 +62,7 @@ class ManagedResource(Value):
     configured_by: str = ""
     allocation_id: str = ""
     health: ResourceHealth | None = None
+    preview: PreviewOwner | None = None
     is_deleting: bool = False
     is_upgrading: bool = False
     upgrade_backup_id: str = ""
@@ -75,6 +78,14 @@ class ManagedResource(Value):
     def url_password_secret(self) -> str | None:
         """The stored name of the percent-encoded password, which bindings put into URLs."""
         return f"apps/{self.name}/.resource/url-password" if self.has_password else None
+
+    def require_bindable(self, app: str) -> None:
+        """Raise `Conflict` if it is being deleted, or would be deleted while `app` uses it."""
+        name, hint = self.name, "Bind another resource."
+        if self.is_deleting:
+            raise Conflict(f"Resource {name} is being deleted.", where=name, hint=hint)
+        if self.preview and self.preview.app != app:
+            raise Conflict(f"Resource {name} is deleted with the preview {self.preview.app}.", where=name, hint=hint)
 
     def require_writable(self) -> None:
         """Raise `Conflict` during a major upgrade, which would lose what a new client writes."""

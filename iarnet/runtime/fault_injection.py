@@ -107,6 +107,7 @@ FAULT_POINTS = MappingProxyType(
         # Deploying on push.
         "push.started": "deployment started, its delivery still pending",
         # Deleting a preview.
+        "preview.databases_created": "resources of a preview stored but not deployed",
         "preview.expired": "preview marked for deletion, its deletion not started",
         # Rolling out a revision.
         "rollout.activated": "first step of a rollout stored, deployment not finished",

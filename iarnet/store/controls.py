@@ -16,6 +16,7 @@ from iarnet.store.apps import delete_app, find_app, insert_app
 from iarnet.store.base import Clock
 from iarnet.store.database import Database
 from iarnet.store.ledger import import_lease
+from iarnet.store.managed_resources import detach_preview_resources
 from iarnet.store.statements import delete_rows, insert_if_absent, select_rows, upsert_row
 from iarnet.store.traffic import increment_traffic_version
 from iarnet.store.volumes import record_volumes
@@ -64,6 +65,7 @@ class SqlControlRepository:
         """Delete the application's rows and those of its volumes in one transaction."""
 
         def work(connection: Connection) -> None:
+            detach_preview_resources(connection, app)  # an adopted preview has not ended
             delete_app(connection, app, self._clock())
             delete_rows(connection, tables.volumes, app=app)
 

@@ -197,7 +197,14 @@ def _insert_preview(
         name=name,
         parent=policy.inherit_from or base.name,
         inherit_secrets=policy.inherit_secrets,
-        preview=Preview(source=source, domain=policy.domain, certificate=policy.certificate, expires_at=expires_at),
+        preview=Preview(
+            source=source,
+            domain=policy.domain,
+            certificate=policy.certificate,
+            expires_at=expires_at,
+            id=now.isoformat(),
+            databases=policy.databases,
+        ),
     )
     _insert(connection, base, environment, source.branch, now)
     return environment

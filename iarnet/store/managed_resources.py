@@ -80,6 +80,13 @@ def read_resource(connection: Connection, name: str) -> ManagedResource:
     raise resource_not_found_error(name)
 
 
+def detach_preview_resources(connection: Connection, app: str) -> None:
+    """Turn the resources of a preview into ordinary ones, which outlive its row."""
+    for resource in connection.scalars(_RESOURCES).all():
+        if resource.preview and resource.preview.app == app:
+            _write(connection, resource.model_copy(update={"preview": None}))
+
+
 def _create(connection: Connection, resource: ManagedResource, take_from: ProjectFilter) -> None:
     name, hint = resource.name, "Choose another name."
     if is_task_app(name):

@@ -2,7 +2,7 @@
 
 from sqlalchemy import Connection, select
 
-from iarnet.errors import AlreadyExists, Conflict
+from iarnet.errors import AlreadyExists
 from iarnet.models.firewall import FirewallRule, FirewallRuleSpec
 from iarnet.models.resource_binding import BindingPhase, ResourceBinding, binding_not_found_error
 from iarnet.models.resource_type import RESOURCE_COMPONENT
@@ -63,8 +63,7 @@ def _add(connection: Connection, binding: ResourceBinding) -> ResourceBinding:
     increment_traffic_version(connection)
     app, name = binding.app, binding.resource
     read_app(connection, app)
-    if read_resource(connection, name).is_deleting:
-        raise Conflict(f"Resource {name} is being deleted.", where=name, hint="Bind another resource.")
+    read_resource(connection, name).require_bindable(app)
     others = _list(connection, None, name)
     if existing := next((each for each in others if each.app == app), None):
         if existing.model_copy(update={"access_port": None}) == binding:

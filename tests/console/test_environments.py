@@ -41,8 +41,10 @@ def test_a_preview_is_created_promoted_and_deleted(
     page.get_by_role("button", name="Preview settings").click()
     dialog.get_by_label("Parent domain").fill("preview.localhost")
     dialog.get_by_label("Inherit variables from").select_option("staged-test")
+    dialog.get_by_label("Databases").select_option("empty")
     submit("Save")
-    assert node.ok("--json", "previews", "configure", "staged").json["inherit_from"] == "staged-test"
+    policy = node.ok("--json", "previews", "configure", "staged").json
+    assert (policy["inherit_from"], policy["databases"]) == ("staged-test", "empty")
 
     page.get_by_role("button", name="New preview").click()
     dialog.get_by_label("Branch").fill("main")

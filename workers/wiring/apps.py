@@ -4,6 +4,7 @@ from functools import partial
 
 from activities.certificates import ensure_certificate_watch
 from activities.deployments import DeploymentRecordActivities
+from activities.previews import PreviewActivities
 from activities.retention import RetentionActivities
 from activities.rollouts import RolloutActivities
 from iarnet.apps.autoscaling.controller import AutoscalingController
@@ -25,6 +26,7 @@ def wire_apps(node: NodeAdapters) -> Wiring:
         store, node.select_node, "localhost", clock, notify_domain_removed, node.gateway
     )
     rollouts = RolloutActivities(store, node.gateway, client, clock)
+    previews = PreviewActivities(store, node.resource_catalog, clock)
     triggers, starter = PreviewTriggers(store, sources, clock), node.watches.changes
     policy, name = node.settings.retention.to_policy(), node.settings.node_name
     pruner = Pruner(policy, store=store, providers=node.providers, sources=sources, node=name, clock=clock)
@@ -32,6 +34,7 @@ def wire_apps(node: NodeAdapters) -> Wiring:
         shared=[
             *(records.begin_change, records.plan_retry, records.get_analyzed_commit, records.finish_change),
             *(rollouts.wake_rollout, rollouts.get_final_revision, rollouts.report_rollout_problem),
+            *(previews.create_preview_databases, previews.bind_preview_database),
         ],
         node_local=[rollouts.analyze_rollout, RetentionActivities(pruner).prune_node],
         controllers={

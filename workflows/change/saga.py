@@ -57,6 +57,7 @@ from iarnet.models.watch_state import AutoRestartHold
 from iarnet.models.workflow_io import ChangeRequest, ChangeResult, ImportRequest
 from iarnet.planning.retry_request import trim_oversized_request
 from workflows.change.executor import PlanExecutor
+from workflows.change.preview_databases import provision_databases
 from workflows.change.progress import ProgressTracker
 from workflows.change.rollback_report import list_unreverted_effects
 from workflows.runtime.activity_calls import execute_on_node, try_local_activity
@@ -81,6 +82,7 @@ class ChangeSaga:
         # A manually started stop or deletion does not need to set its cause.
         self._request = request if kind == "deploy" else request.model_copy(update={"cause": kind})
         self._commit = ""
+        self._needs_databases = False
         self._plan: Plan | None = None
         self._executor: PlanExecutor | None = None
         self._refusal: DeploymentFailure | None = None
@@ -119,6 +121,7 @@ class ChangeSaga:
             summary="record: started",
             **LOCAL_ACTIVITY_OPTIONS,
         )
+        self._needs_databases = deployment.needs_databases
         self.tracker.set_deployment_id(deployment.id)
         set_search_attributes(app=deployment.app, cause=deployment.cause, node=deployment.node)
         return deployment
@@ -129,6 +132,9 @@ class ChangeSaga:
         if self._kind == "deploy" and self._request.revision is None and not is_migration:
             self._commit = await self._import_and_analyze(deployment)
             self.tracker.set_commit(self._commit)
+            if self._needs_databases:
+                self._enter_step("creating databases")
+                await provision_databases(deployment.app)
         while (failure := await self._plan_and_execute(deployment)) is not None:
             await self._remove_failed(deployment)
             request = self._request

@@ -6,8 +6,10 @@ from datetime import timedelta
 
 from iarnet.apps.base import Changes
 from iarnet.apps.environments.previews import add_preview_event
-from iarnet.errors import ChangeInProgress, Conflict, ProviderError
-from iarnet.models.environment import Environment, Preview
+from iarnet.errors import ChangeInProgress, Conflict, NotFound, ProviderError
+from iarnet.models.environment import Environment, Preview, PreviewOwner
+from iarnet.models.managed_resource import ManagedResource
+from iarnet.models.resource_changes import DeleteResourceRequest
 from iarnet.models.workflow_io import ChangeRequest
 from iarnet.providers.base import Providers
 from iarnet.runtime import fault_injection
@@ -43,8 +45,12 @@ class PreviewController:
 
     async def reconcile(self) -> float | None:
         """Start the deployments and deletions that are due. Idempotent."""
+        # Read first, so that a preview which is missing below has ended, and is not merely newer than the list.
+        resources = await self._store.resources.list_resources()
         environments = await self._store.environments.list_environments()
         checks = [self._reconcile_preview(each, each.preview) for each in environments if each.preview]
+        owners = [PreviewOwner(app=each.app, id=each.preview.id) for each in environments if each.preview]
+        checks += [self._delete_database(each) for each in resources if each.preview and each.preview not in owners]
         # A failure of one preview must not exempt the others.
         for error in filter(None, await asyncio.gather(*checks, return_exceptions=True)):
             raise error
@@ -79,6 +85,21 @@ class PreviewController:
             request = ChangeRequest(app=app, cause="delete", fetch=False, keep_data=False)
             with suppress(ChangeInProgress):
                 await self._changes.submit(request, initiator="user")
+
+    async def _delete_database(self, resource: ManagedResource) -> None:
+        """Delete a resource whose preview has ended, with its volumes and the safety copies of its restores."""
+        store, name = self._store, resource.name
+        is_waiting = await self._changes.is_locked(name) or await self._has_failed_recently(name)
+        if is_waiting or not await self._can_reach_data(name):
+            return
+        for backup in await store.backups.list_backups(frozenset({resource.project}), app=name):
+            if backup.cause == "restore" and backup.status != "deleting":
+                with suppress(Conflict, NotFound):
+                    await store.backups.begin_deletion(backup.id)
+        if (current := await store.resources.find(name)) and current.preview == resource.preview:
+            request = DeleteResourceRequest(resource=name, keep_data=False)
+            with suppress(ChangeInProgress):
+                await self._changes.start("DeleteResource", request, app=name, cause="delete", initiator="user")
 
     async def _has_failed_recently(self, app: str) -> bool:
         since = self._clock() - _DELETION_RETRY_INTERVAL

@@ -184,6 +184,10 @@ def configure_previews(
         str | None, typer.Option(metavar="APP", help="The environment whose variables previews inherit.")
     ] = None,
     inherit_secrets: _InheritSecretOption = None,
+    databases: Annotated[
+        str | None,
+        typer.Option(metavar="KIND", help="What a preview gets for each bound resource: none, empty or backup."),
+    ] = None,
 ) -> None:
     """Show or change the policy for previews.
 
@@ -197,6 +201,7 @@ def configure_previews(
         "certificate": certificate,
         "ttl_s": _parse_ttl(ttl),
         "limit": limit,
+        "databases": databases,
         "inherit_from": inherit_from,
         "inherit_secrets": list(filter(None, inherit_secrets)) if inherit_secrets else None,
     }
@@ -213,6 +218,7 @@ def configure_previews(
         ("limit", policy["limit"]),
         ("inherits from", policy["inherit_from"] or "the base application"),
         ("inherited secrets", ", ".join(policy["inherit_secrets"]) or "none"),
+        ("databases", policy["databases"]),
     ]
     return session.output.print_table(("setting", "value"), rows)
 

@@ -129,8 +129,7 @@ def _check_other_bindings(
 async def _check_path(store: Store, binding: ResourceBinding, resource: ManagedResource) -> None:
     """Check that the resource can be reached or mounted at all."""
     name, app = resource.name, binding.app
-    if resource.is_deleting:
-        raise Conflict(f"Resource {name} is being deleted.", where=name, hint="Bind another resource.")
+    resource.require_bindable(app)
     if resource.kind != "template":
         if any(rule.kind == "deny-egress" for rule in await store.firewall.list_rules(app)):
             hint = f"Remove the rule with `iarnet firewall rm {app} deny-egress`."

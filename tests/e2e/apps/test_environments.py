@@ -183,7 +183,8 @@ def test_a_preview_that_expires_while_the_node_is_down_is_deleted_with_its_data(
     assert any("data" in name for name in list_engine_objects(running.docker_url, preview))
 
     # The restarted node is killed again, between finding the preview expired and starting its deletion.
-    assert [point for point in FAULT_POINTS if point.startswith("preview.")] == ["preview.expired"]
+    # `test_preview_databases.py` has the first one.
+    assert [p for p in FAULT_POINTS if p.startswith("preview.")] == ["preview.databases_created", "preview.expired"]
     (fault := Path(running.extra["IARNET_FAULTS"]) / "preview.expired").touch()
     changed = running.api("PATCH", f"/api/v1/apps/{app}/previews/{preview}", {"ttl_s": 10}).json()
     running.kill()

@@ -2792,7 +2792,9 @@ export interface paths {
         get: operations["getPreviewPolicy"];
         /**
          * Set the policy for previews
-         * @description Replace the policy. Existing previews keep their domain and what they inherit.
+         * @description Replace the policy. Existing previews keep their domain, their databases and what they inherit.
+         *
+         *     Databases need the permissions `resource.create` and `resource.bind`, and from a backup also `backup.restore`.
          */
         put: operations["setPreviewPolicy"];
         post?: never;
@@ -2814,6 +2816,8 @@ export interface paths {
         /**
          * Deploy a preview of a branch
          * @description Create the preview of a branch or renew its TTL, and start deploying the branch's latest commit.
+         *
+         *     If the preview has databases, this needs the same permissions for them as setting the policy does.
          */
         post: operations["createPreview"];
         delete?: never;
@@ -15750,6 +15754,8 @@ export interface components {
          *         limit: The most previews that exist at a time.
          *         inherit_from: The environment whose settings a preview inherits. Null selects the base application.
          *         inherit_secrets: The names of the secret variables and files that it inherits too.
+         *         databases: What it gets in place of each resource that is bound to that environment: nothing, an empty
+         *             resource of its own, or one with the data of the latest backup.
          */
         PreviewPolicy: {
             /**
@@ -15801,6 +15807,12 @@ export interface components {
              *     ]
              */
             inherit_secrets: string[];
+            /**
+             * Databases
+             * @default none
+             * @enum {string}
+             */
+            databases: "none" | "empty" | "backup";
         };
         /**
          * Project
@@ -21863,6 +21875,8 @@ export interface components {
          *         limit: The most previews that exist at a time.
          *         inherit_from: The environment whose settings a preview inherits. Null selects the base application.
          *         inherit_secrets: The names of the secret variables and files that it inherits too.
+         *         databases: What it gets in place of each resource that is bound to that environment: nothing, an empty
+         *             resource of its own, or one with the data of the latest backup.
          */
         PreviewPolicyInput: {
             /**
@@ -21914,6 +21928,12 @@ export interface components {
              *     ]
              */
             inherit_secrets?: string[];
+            /**
+             * Databases
+             * @default none
+             * @enum {string}
+             */
+            databases?: "none" | "empty" | "backup";
         };
         /**
          * ProviderRegistration

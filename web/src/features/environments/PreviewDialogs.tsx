@@ -10,6 +10,7 @@ const HOUR_S = 3600;
 const MAX_TTL_HOURS = 720;
 const MAX_PREVIEWS = 50;
 const CERTIFICATES = ["internal", "acme", "none"] as const;
+const DATABASES = ["none", "empty", "backup"] as const;
 
 type PreviewDialogProps = BaseDialogProps & { preview: string };
 
@@ -98,6 +99,7 @@ export function PolicyDialog({ base, parents, onClose }: BaseDialogProps & { par
         limit: String(policy.limit),
         parent: policy.inherit_from ?? base,
         secrets: policy.inherit_secrets.join(", "),
+        databases: policy.databases,
       };
     },
   });
@@ -115,6 +117,7 @@ export function PolicyDialog({ base, parents, onClose }: BaseDialogProps & { par
       limit: Number(form.limit),
       inherit_from: form.parent,
       inherit_secrets: splitNames(form.secrets),
+      databases: form.databases,
     };
     await api.PUT("/api/v1/apps/{app}/preview-policy", { params, body });
     refreshApp(base);
@@ -179,6 +182,18 @@ export function PolicyDialog({ base, parents, onClose }: BaseDialogProps & { par
               </Field>
               <Field label={t("inheritSecrets")} hint={t("inheritSecretsHint")}>
                 <Input value={form.secrets} onChange={(event) => edit({ secrets: event.target.value })} />
+              </Field>
+              <Field label={t("policy.databases")} hint={t(`policy.databaseHints.${form.databases}`)}>
+                <Select
+                  value={form.databases}
+                  onChange={(event) => edit({ databases: event.target.value as typeof form.databases })}
+                >
+                  {DATABASES.map((each) => (
+                    <option key={each} value={each}>
+                      {t(`policy.databaseKinds.${each}`)}
+                    </option>
+                  ))}
+                </Select>
               </Field>
             </>
           )

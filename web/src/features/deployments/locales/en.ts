@@ -138,6 +138,7 @@ export const en = {
     deploying: "Deploy",
     stopping: "Stop",
     deleting: "Delete",
+    "creating databases": "Create databases",
     "cleaning up": "Clean up",
     "rolling back": "Roll back",
   },

@@ -140,6 +140,7 @@ export const zh: Translation<typeof en> = {
     deploying: "部署",
     stopping: "停止",
     deleting: "删除",
+    "creating databases": "创建数据库",
     "cleaning up": "清理",
     "rolling back": "回滚",
   },

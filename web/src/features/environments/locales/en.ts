@@ -51,6 +51,13 @@ export const en = {
     certificates: { internal: "Internal CA", acme: "ACME", none: "None (HTTP)" },
     limit: "Maximum number",
     inheritFrom: "Inherit variables from",
+    databases: "Databases",
+    databaseKinds: { none: "None", empty: "Empty", backup: "From the latest backup" },
+    databaseHints: {
+      none: "A preview gets nothing in place of the bound resources.",
+      empty: "A new preview gets a resource of its own for each bound one. It is deleted with the preview.",
+      backup: "Whoever can push to a previewed branch can read the data in the backup.",
+    },
   },
   save: "Save",
 };

@@ -53,6 +53,13 @@ export const zh: Translation<typeof en> = {
     certificates: { internal: "内部 CA", acme: "ACME", none: "无（HTTP）" },
     limit: "数量上限",
     inheritFrom: "变量继承自",
+    databases: "数据库",
+    databaseKinds: { none: "无", empty: "空数据库", backup: "从最新备份恢复" },
+    databaseHints: {
+      none: "预览不会获得用于替代已绑定资源的资源。",
+      empty: "新预览会为每个已绑定的资源获得一个独立资源，该资源随预览一起删除。",
+      backup: "任何能向预览分支推送的人都可以读取备份中的数据。",
+    },
   },
   save: "保存",
 };

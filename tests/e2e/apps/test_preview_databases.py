@@ -1,0 +1,96 @@
+"""The databases of previews, with a real PostgreSQL and its own client."""
+
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from tests.e2e.apps.test_environments import commit_page, run_shell
+from tests.e2e.data.test_bindings import WITHIN_S
+from tests.support.data.backups import require_restic
+from tests.support.node.busybox import application, worker
+from tests.support.node.engine import list_engine_objects
+from tests.support.node.harness import NodeProcess, run_node, until
+
+pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow, pytest.mark.timeout(600)]
+
+
+@pytest.fixture(scope="module")
+def node(tmp_path_factory: pytest.TempPathFactory, docker_url: str) -> Iterator[NodeProcess]:
+    directory = tmp_path_factory.mktemp("node")
+    with run_node(directory, docker_url, IARNET_FAULTS=str(directory)) as made:
+        yield made
+
+
+def list_databases(node: NodeProcess, preview: str) -> list[str]:
+    found = node.ok("resources", "ls", "--json").json["resources"]
+    return [each["id"] for each in found if each["id"].startswith(preview)]
+
+
+def wait_until_deleted(node: NodeProcess, database: str) -> None:
+    until(lambda: node.api("GET", f"/api/v1/resources/{database}").status_code == 404, "it is deleted", WITHIN_S)
+    assert list_engine_objects(node.docker_url, database) == []
+    assert database not in node.ok("volumes", "ls", "--json").out
+
+
+def test_a_preview_has_its_own_copy_of_the_data_until_it_ends(node: NodeProcess, repositories: Path) -> None:
+    def query(app: str, statement: str) -> str:
+        return run_shell(node, app, f'psql "$SHOP_DATABASE_URL" -Atqc "{statement}"')
+
+    require_restic()
+    client = worker("web", image="postgres:15", resources="{memory: 64Mi}", stop_grace_period="0s")
+    source, preview = application(repositories / "till", client), "till-br-next"
+    node.ok("resources", "create", "postgres", "sales")
+    node.ok("deploy", source.url, "--name", "till")
+    node.ok("resources", "bind", "sales", "till", "--prefix", "SHOP_")
+    query("till", "CREATE TABLE orders AS SELECT 1 AS id")
+    commit_page(source, "next", "one")
+    node.ok("previews", "configure", "till", "--databases", "backup")
+    assert "sales has no backup" in node.cli("previews", "create", "till", "next").err
+    node.ok("backups", "create", "sales")
+
+    (node.directory / "preview.databases_created").touch()
+    node.cli("deploy", preview, "--detach")
+    until(lambda: node.is_dead, "the node is killed", WITHIN_S)
+    node.up()
+    until(lambda: node.api("GET", f"/api/v1/apps/{preview}").json()["status"] != "deploying", "it runs", WITHIN_S)
+    query(preview, "INSERT INTO orders VALUES (2)")
+    source.write("index.html", "two").commit()
+    node.ok("previews", "create", "till", "next")
+    assert [query(app, "SELECT sum(id) FROM orders") for app in ("till", preview)] == ["1", "3"]
+    assert len({run_shell(node, app, "printenv SHOP_PGPASSWORD") for app in ("till", preview)}) == 2
+    (database,) = list_databases(node, preview)
+    scheduled = {each["app"] for each in node.ok("backups", "schedules", "--json").json["schedules"]}
+    assert scheduled & {"sales", database} == {"sales"}
+
+    node.ok("previews", "extend", preview, "1s")
+    wait_until_deleted(node, database)
+    assert query("till", "SELECT sum(id) FROM orders") == "1"
+
+
+def test_an_empty_resource_counts_toward_the_quota_and_ends_with_its_preview(
+    node: NodeProcess, repositories: Path
+) -> None:
+    source, preview = application(repositories / "album", worker("web", stop_grace_period="0s")), "album-br-next"
+    node.ok("resources", "create", "files", "photos")
+    node.ok("deploy", source.url, "--name", "album")
+    node.ok("resources", "bind", "photos", "album")
+    run_shell(node, "album", "touch /mnt/photos/private")
+    commit_page(source, "next", "one")
+    node.ok("previews", "configure", "album", "--databases", "empty")
+
+    node.ok("quotas", "set", "default", "--memory", "1Mi")
+    refused = node.cli("previews", "create", "album", "next").err
+    assert "in place of photos" in refused
+    assert "quota" in refused
+    (failed,) = list_databases(node, preview)
+    node.ok("quotas", "set", "default", "--memory", "100Gi")
+    node.ok("delete", preview, "--yes")
+
+    node.ok("previews", "create", "album", "next")
+    wait_until_deleted(node, failed)
+    assert run_shell(node, preview, "touch /mnt/photos/draft; ls $FILES_PATH") == "draft"
+    (database,) = list_databases(node, preview)
+    node.ok("delete", "album", "--yes")
+    wait_until_deleted(node, database)
+    assert run_shell(node, "photos", "ls /data", "server") == "private"
