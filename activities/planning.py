@@ -145,7 +145,7 @@ class PlanningActivities:
             return None
         async with auto_heartbeat():
             app = prepare.request.app
-            if prepare.kind == "deploy":
+            if prepare.kind == "deploy" and not prepare.precedes_restore:
                 await require_complete_volumes(self._store, app)
             unconfirmed = await check_volume_locations(self._store, self._providers, app, dry_run=prepare.dry_run)
             snapshot = await load_app_snapshot(self._store, self._providers, self._owner, app)

@@ -1,34 +1,36 @@
 """Activities that verify and restore backups."""
 
+import hashlib
+
 from temporalio import activity
 
 from activities.heartbeat import auto_heartbeat
 from activities.instance_locks import InstanceLocks
-from iarnet.data.backups.fence import list_incomplete
 from iarnet.data.backups.inventory import load_data_instances
-from iarnet.data.backups.plans import build_backup, check_restore, plan_previous_backup, plan_restore
+from iarnet.data.backups.plans import build_backup, check_restore
 from iarnet.data.backups.records import finish_restore
+from iarnet.data.backups.restore_plan import match_parts, plan_safety_backup, plan_start, require_same_data_directory
 from iarnet.data.backups.restorer import Restorer
 from iarnet.data.resources.catalog import ResourceCatalog
-from iarnet.data.resources.creation import build_deploy_request
-from iarnet.errors import IarnetError, NotFound
+from iarnet.errors import IarnetError
 from iarnet.models.backup import (
     BackupPlan,
     BackupRequest,
     BeginRestoreInput,
     FinishInput,
     ReplacementInput,
+    ReplacementPlan,
     Restore,
     RestorePlan,
     RestoreRequest,
     RestoreResult,
     RestoreStep,
     RestoreUnit,
+    SafetyBackupInput,
     StagedVolume,
     StageUnitInput,
     derive_record_id,
 )
-from iarnet.models.workflow_io import ChangeRequest
 from iarnet.store.base import Clock, Store
 
 
@@ -47,26 +49,39 @@ class RestoreActivities:
     async def begin_restore(self, begin: BeginRestoreInput) -> RestorePlan:
         """Check a request and record its restore."""
         request, run_id = begin.request, activity.info().workflow_run_id or ""
-        await check_restore(self._store, request)
-        deployment = None if request.verify_only else await self._find_first_deployment(request.app)
+        backup = await check_restore(self._store, request)
+        # The restore of an upgrade is already part of a deployment.
+        may_start = not (request.verify_only or await self._store.deployments.find_by_run(run_id))
+        deployment = await plan_start(self._store, self._catalog, backup, request) if may_start else None
         restore = Restore(
             id=derive_record_id(run_id),
             backup_id=request.backup_id,
             app=request.app,
             verify_only=request.verify_only,
-            is_new=deployment is not None and not await self._store.volumes.list(request.app),
+            starts_app=deployment is not None,
+            safety_backup=request.safety_backup,
             step="deploying" if deployment else "verifying",
             actor=begin.actor,
             run_id=run_id,
             created_at=self._clock(),
         )
         await self._store.backups.add_restore(restore)
-        return RestorePlan(id=restore.id, deployment=deployment)
+        return RestorePlan(
+            id=restore.id,
+            deployment=deployment,
+            components=tuple(sorted({part.component for part in request.select_parts(backup).values()})),
+            is_stopped=not await self._store.instances.list(app=request.app),
+        )
 
     @activity.defn
     async def plan_restore(self, request: RestoreRequest) -> list[RestoreUnit]:
-        """Match the parts of the backup with the application's instances."""
-        return [*await plan_restore(self._store, self._catalog, request)]
+        """Match the parts of the backup with the holders of the application's data."""
+        async with auto_heartbeat():
+            restore = await self._enter(derive_record_id(activity.info().workflow_run_id or ""), "verifying")
+            backup = await check_restore(self._store, request)
+            if not request.verify_only:
+                await require_same_data_directory(self._store, self._catalog, backup, request.app)
+            return match_parts(backup, request, await self._restorer.load_holders(restore))
 
     @activity.defn
     async def stage_restore(self, stage: StageUnitInput) -> list[StagedVolume]:
@@ -75,33 +90,37 @@ class RestoreActivities:
             return await self._restorer.stage(await self._enter(stage.restore_id, "verifying"), stage.unit)
 
     @activity.defn
-    async def begin_previous_backup(self, replacement: ReplacementInput) -> BackupPlan:
-        """Record the backup of the volumes that are to be replaced, and return its parts. It has the restore's ID."""
-        restore = await self._enter(replacement.restore_id, "saving")
-        request = BackupRequest(app=restore.app, cause="restore")
+    async def plan_replacement(self, replacement: ReplacementInput) -> ReplacementPlan:
+        """Return the instances to stop and the volumes to save before the replacement."""
+        async with auto_heartbeat():
+            restore = await self._enter(replacement.restore_id, "saving")
+            return await self._restorer.plan_replacement(restore, replacement.volumes)
+
+    @activity.defn
+    async def begin_safety_backup(self, begin: SafetyBackupInput) -> BackupPlan:
+        """Record a backup of the data to be replaced, and return its parts. The first has the restore's ID."""
+        restore = await self._store.backups.get_restore(begin.replacement.restore_id)
+        request = BackupRequest(app=restore.app, target=begin.target, cause="restore")
         backup = await build_backup(
             self._store, request, run_id=restore.run_id, actor=restore.actor, now=self._clock()
         )
-        instances = await load_data_instances(self._store, self._catalog, restore.app)
-        await self._store.backups.add(backup.model_copy(update={"planned_parts": len(replacement.volumes)}))
-        locations = {volume.location for volume in replacement.volumes}
-        incomplete = locations.intersection(await list_incomplete(self._store, restore.app))
-        is_new = restore.is_new or incomplete == locations
-        notes = [f"Backup {backup.id} has incomplete data of {each.key}." for each in incomplete if not is_new]
-        update = {
-            "previous_backup_id": backup.id,
-            "epoch": (await self._store.apps.get(restore.app)).epoch,
-            "is_new": is_new,
-            "notes": tuple(dict.fromkeys((*restore.notes, *sorted(notes)))),
-        }
-        await self._store.backups.update_restore(restore.id, lambda stored: stored.model_copy(update=update))
-        return plan_previous_backup(backup.id, instances, replacement.volumes)
+        id = backup.id
+        if begin.problem:
+            id = derive_record_id(hashlib.sha256(f"{id} {begin.target}".encode()).hexdigest())
+            await self._restorer.add_note(restore, f"{begin.problem} The safety backup goes to {begin.target}.")
+        holders = await load_data_instances(self._store, self._catalog, restore.app)
+        plan = plan_safety_backup(id, holders, begin.replacement.volumes)
+        await self._store.backups.add(backup.model_copy(update={"id": id, "planned_parts": len(plan.sources)}))
+        await self._store.backups.update_restore(
+            restore.id, lambda r: r.model_copy(update={"previous_backup_id": id})
+        )
+        return plan
 
     @activity.defn
-    async def check_previous_backup(self, restore_id: str) -> None:
+    async def check_safety_backup(self, restore_id: str) -> None:
         """Read the backup of the volumes that are to be replaced."""
         async with auto_heartbeat():
-            await self._restorer.check_previous_backup(await self._store.backups.get_restore(restore_id))
+            await self._restorer.check_safety_backup(await self._store.backups.get_restore(restore_id))
 
     @activity.defn
     async def replace_volumes(self, replacement: ReplacementInput) -> None:
@@ -130,16 +149,6 @@ class RestoreActivities:
         """Record the result of a restore."""
         restore = await finish_restore(self._store, finish.id, finish.failure, self._clock())
         return RestoreResult(id=restore.id, previous_backup_id=restore.previous_backup_id, failure=restore.failure)
-
-    async def _find_first_deployment(self, name: str) -> ChangeRequest | None:
-        """Return the deployment of a resource that has never run, or None for anything else."""
-        if (resource := await self._store.resources.find(name)) is None:
-            return None
-        try:
-            has_run = (await self._store.apps.get(name)).revision > 0
-        except NotFound:
-            has_run = False
-        return None if has_run else build_deploy_request(self._catalog.get_type_of(resource), resource)
 
     async def _enter(self, id: str, step: RestoreStep) -> Restore:
         return await self._store.backups.update_restore(id, lambda stored: stored.model_copy(update={"step": step}))

@@ -161,7 +161,7 @@ class RolloutActivities:
         crashes = (
             e for e in events if e.kind in _CRASH_EVENTS and e.instance in names and e.time >= rollout.started_at
         )
-        return next((event.message for event in crashes), "")
+        return next((event.message for event in crashes if not event.data.get("planned")), "")
 
 
 async def _continue_rollout(store: Store, rollout: Rollout, finish: FinishChangeInput) -> Rollout:

@@ -11,7 +11,8 @@ from api.errors import error_responses
 from api.permissions import AccessDep, VisibleProjectsDep, authorize_resource, require
 from api.runs.starter import RunAccepted, WorkflowStarter
 from iarnet.data.backups.inventory import load_data_instances
-from iarnet.data.backups.plans import build_backup, check_restore, plan_backup, plan_restore
+from iarnet.data.backups.plans import build_backup, check_restore, plan_backup
+from iarnet.data.backups.restore_plan import plan_start
 from iarnet.data.resources.creation import build_resource, create_resource
 from iarnet.errors import (
     AlreadyExists,
@@ -37,6 +38,7 @@ from iarnet.models.backup import (
     derive_record_id,
     require_no_verification,
 )
+from iarnet.models.backup_target import TargetName
 from iarnet.models.base import AppName, ComponentName, StrictBoolean, Value
 
 router = APIRouter(prefix="/api/v1", tags=["backups"])
@@ -75,6 +77,11 @@ class RestoreOptions(Value):
     )
     components: tuple[ComponentName, ...] = Field(default=(), max_length=100, description="By default, all.")
     replace: StrictBoolean = Field(default=False, description="Confirms that existing data is replaced.")
+    safety_backup: TargetName | None = Field(
+        default=None,
+        description="The target for a backup of the data that is replaced, or `none` to discard that data. By "
+        "default, the first that works of the schedule's target, `local` and the target of the restored backup.",
+    )
 
 
 @router.get(
@@ -155,7 +162,7 @@ async def delete_backup(
 async def verify_backup(backup_id: BackupIdPath, context: ContextDep, starter: StarterDep) -> BackupRunAccepted:
     """Restore a backup into a scratch instance and check its health. The application's data is not touched.
 
-    If the application is stopped or deleted, the backup is only read and compared with its checksums. A project
+    If the application and its volumes are deleted, the backup is only read and compared with its checksums. A project
     verifies one backup at a time.
     """
     backup = await context.store.backups.get(backup_id)
@@ -182,20 +189,21 @@ async def restore_backup(
 ) -> BackupRunAccepted:
     """Verify a backup, back up the current data, and replace it. The backup stays within its project.
 
-    Creating a resource also needs the permission `resource.create`.
+    An application that is not running is started. Creating a resource also needs the permission `resource.create`.
     """
     store = context.store
     backup = await store.backups.get(backup_id)
     backup.require_complete()
-    request = RestoreRequest(app=body.into or backup.app, backup_id=backup_id, components=body.components)
+    request = RestoreRequest(
+        app=body.into or backup.app, backup_id=backup_id, components=body.components, safety_backup=body.safety_backup
+    )
     projects, name = frozenset({backup.project}), request.app
     is_app = any(each.name == name for each in await store.apps.list(projects))
     if not (is_app or any(each.name == name for each in await store.resources.list_resources(projects))):
         await authorize_resource(http_request, "resource.create", Resource(kind="backup", name=backup_id))
         return await _restore_as_new(context, starter, backup, request)
-    if is_app and (await store.apps.get(name)).revision:
-        await plan_restore(store, context.resource_catalog, request)
     await check_restore(store, request)
+    await plan_start(store, context.resource_catalog, backup, request)
     if not body.replace:
         hint = "Confirm with --yes (API: `replace`), or restore under a new name with --as."
         raise ConfirmationRequired(f"This replaces the data of {name}.", where=name, hint=hint)

@@ -42,6 +42,7 @@ class PrepareChangeInput(Value):
         compensation: The plan rolls back a change, and does not replace that change's stored plan.
         reverted_revision: Target revision of the change that is rolled back; 0 if it had none.
         pins: The provider of each component that moves, wherever its data is.
+        precedes_restore: The plan starts nothing, so the volumes may hold incomplete data.
     """
 
     deployment: Deployment
@@ -52,6 +53,7 @@ class PrepareChangeInput(Value):
     compensation: bool = False
     reverted_revision: int = 0
     pins: dict[str, str] = {}
+    precedes_restore: bool = False
 
 
 class OperationInput(Value):

@@ -125,8 +125,9 @@ class Restore(Value):
 
     Attributes:
         step: The step that is running, or at which it ended.
-        is_new: `app` had no usable data, so the backup of its earlier data is deleted after a success.
-        previous_backup_id: The backup of the data that was replaced. Restoring it undoes this restore.
+        starts_app: `app` was not running, so a deployment starts it once its volumes are restored.
+        safety_backup: As in the request.
+        previous_backup_id: The safety backup, of the data that was replaced. Restoring it undoes this restore.
         epoch: The application's epoch before its instances were stopped. After a newer change, nothing is written.
         incomplete_volumes: The volumes that it has partly overwritten. Nothing starts on them until they are restored
             or deleted, and both backups are kept until then.
@@ -139,7 +140,8 @@ class Restore(Value):
     backup_id: BackupId
     app: AppName
     verify_only: bool = False
-    is_new: bool = False
+    starts_app: bool = False
+    safety_backup: TargetName | None = None
     status: Literal["running", "succeeded", "failed"] = "running"
     step: RestoreStep = "verifying"
     checks: tuple[RestoreCheck, ...] = ()
@@ -197,15 +199,21 @@ class BackupResult(Value):
 
 
 class RestoreRequest(WorkflowRequest):
-    """Input of `RestoreBackup`. A resource that exists but has never run is deployed first.
+    """Input of `RestoreBackup`. An application that is not running is started afterward.
 
     With `verify_only`, the application's data is not changed. `components` defaults to all in the backup.
+    `safety_backup` is the target for the data that is replaced, or `none` to discard it.
     """
 
     app: AppName
     backup_id: BackupId
     components: tuple[ComponentName, ...] = ()
     verify_only: bool = False
+    safety_backup: TargetName | None = None
+
+    def select_parts(self, backup: Backup) -> dict[int, BackupPart]:
+        """Return the requested parts of a backup, by index."""
+        return {n: p for n, p in enumerate(backup.parts) if not self.components or p.component in self.components}
 
 
 class RestoreResult(Value):
@@ -248,12 +256,22 @@ class RestoreUnit(Value):
 
 
 class StagedVolume(Value):
-    """A verified scratch volume that is to replace the volume `key`. `sha256` is that of `VolumeChecksum`."""
+    """A verified scratch volume that is to replace the volume `key`.
+
+    Attributes:
+        sha256: As in `VolumeChecksum`.
+        path: Where its component mounts the volume, if that is known.
+        storage_bytes: The size with which a missing volume is created in a cluster.
+        earlier_data: What the volume holds. It is `incomplete` if an earlier restore has partly overwritten it.
+    """
 
     provider_id: str
     key: str
     scratch_key: str
     sha256: str
+    path: str = ""
+    storage_bytes: int = 0
+    earlier_data: Literal["present", "incomplete", "missing"] = "present"
 
     @property
     def location(self) -> VolumeLocation:
@@ -262,10 +280,15 @@ class StagedVolume(Value):
 
 
 class RestorePlan(Value):
-    """A recorded restore, and the deployment that must precede it if its resource has never run."""
+    """A recorded restore, and the deployment that it is part of if its application is not running.
+
+    `components` get data. With `is_stopped`, the application has no instances.
+    """
 
     id: BackupId
     deployment: ChangeRequest | None = None
+    components: tuple[ComponentName, ...] = ()
+    is_stopped: bool = False
 
 
 class BeginBackupInput(Value):
@@ -301,6 +324,22 @@ class ReplacementInput(Value):
 
     restore_id: BackupId
     volumes: tuple[StagedVolume, ...]
+
+
+class ReplacementPlan(Value):
+    """A replacement, the instances that are stopped for it, and the targets to try for its safety backup."""
+
+    replacement: ReplacementInput
+    paused: tuple[RestartInput, ...]
+    safety_targets: tuple[TargetName, ...]
+
+
+class SafetyBackupInput(Value):
+    """Input that records a safety backup. `problem` says why the one in the previous target has failed."""
+
+    replacement: ReplacementInput
+    target: TargetName
+    problem: str = ""
 
 
 class PauseInput(Value):

@@ -10,6 +10,8 @@ from iarnet.models.project import ProjectName
 
 LOCAL_TARGET = "local"
 """The target that every project has, below the setting `backups.directory`."""
+NO_TARGET = "none"
+"""In place of a target, it skips the safety backup of a restore. No target can have this name."""
 
 TargetName = Annotated[ComponentName, Field(examples=["offsite"])]
 

@@ -4,7 +4,7 @@ from sqlalchemy import Connection, select
 
 from iarnet.errors import AlreadyExists, Conflict
 from iarnet.models.backup_schedule import BackupSchedule
-from iarnet.models.backup_target import LOCAL_TARGET, BackupTarget, target_not_found_error
+from iarnet.models.backup_target import LOCAL_TARGET, NO_TARGET, BackupTarget, target_not_found_error
 from iarnet.models.project import ProjectFilter
 from iarnet.store.app_names import filter_by_app_project, filter_by_project, require_project
 from iarnet.store.apps import read_app
@@ -29,8 +29,8 @@ class SqlBackupPolicyRepository:
         def work(connection: Connection) -> None:
             require_project(connection, target.project)
             others = select_rows(connection, _TARGETS, project=target.project).scalars().all()
-            if target.name in (LOCAL_TARGET, *(each.name for each in others)):
-                message = f"The backup target {target.name} already exists."
+            if target.name in (LOCAL_TARGET, NO_TARGET, *(each.name for each in others)):
+                message = f"The backup target {target.name} already exists, or its name is reserved."
                 raise AlreadyExists(message, where=target.name, hint="Choose another name.")
             if same := next((each.name for each in others if each.location == target.location), None):
                 message = f"The backup target {same} already has this location."

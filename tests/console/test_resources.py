@@ -155,6 +155,10 @@ def test_backup_is_verified_restored_and_deleted(node: NodeProcess, page: Page, 
     expect(dialog).to_contain_text("This creates the resource ledger-copy.")
     assert read_command(dialog) == ["backups", "restore", backup, "--as", "ledger-copy"]
     dialog.get_by_label("Restore into").fill("ledger")
+    dialog.get_by_label("Safety backup").select_option("none")
+    expect(dialog).to_contain_text("you cannot undo the restore")
+    dialog.get_by_label("Safety backup").select_option("local")
+    assert read_command(dialog) == ["backups", "restore", backup, "--safety-backup", "local"]
     expect(dialog.get_by_role("button", name="Restore")).to_be_disabled()
     dialog.get_by_label("Type ledger to confirm").fill("ledger")
     confirm(page, f"Restore backup {backup}", "Restore")

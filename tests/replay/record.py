@@ -364,6 +364,8 @@ async def record_backups(recorder: Recorder) -> None:
     (backup,) = running.api("GET", "/api/v1/backups?app=cellar").json()["backups"]
     restore = app | {"backup_id": backup["id"]}
     await run("RestoreBackup-good", "RestoreBackup", "change.cellar", restore)
+    await asyncio.to_thread(running.ok, "stop", "cellar")
+    await run("RestoreBackup-stopped", "RestoreBackup", "change.cellar", restore)
     target = {"project": "default", "name": "local"}
     await run("OpenBackupTarget-failed", "OpenBackupTarget", "backup-target.default.local", target)
     await asyncio.to_thread(running.ok, "backups", "targets", "add", "nas", str(running.directory / "nas"))

@@ -106,18 +106,25 @@ def restore_backup(
         str | None, typer.Option("--as", metavar="NAME", help="Restore into a new resource, or another application.")
     ] = None,
     components: _ComponentsOption = None,
+    safety_backup: Annotated[
+        str | None,
+        typer.Option(metavar="TARGET", help="Where to back up the data that is replaced, or `none` to discard it."),
+    ] = None,
     yes: YesOption = False,
 ) -> None:
     """Restore a backup in place, or under another name.
 
-    The backup is verified and the current data is backed up before anything is replaced.
+    The backup is verified and the current data is backed up before anything is replaced. An application that is
+    stopped or has failed is started on the restored data.
     """
     session = get_session(ctx)
     body = {"into": validate_app_name(into) if into else None, "components": _validate(components)}
+    body["safety_backup"] = safety_backup
     try:
         started = session.client.post("backups", backup, "restore", body=body)
     except ConfirmationRequired as error:
-        confirm_action(session, f"Replace the data of {error.where} with backup {backup}?", yes=yes)
+        warning = ", without a safety backup" if safety_backup == "none" else ""
+        confirm_action(session, f"Replace the data of {error.where} with backup {backup}{warning}?", yes=yes)
         started = session.client.post("backups", backup, "restore", body=body | {"replace": True})
     _wait(session, started, f"Restoring {backup} into {started['app']}")
     _print_restore(session, backup, started["id"], f"Restored backup {backup} into {started['app']}.")
@@ -171,8 +178,10 @@ def _print_restore(session: CliSession, backup: str, id: str, headline: str) -> 
     if restore["failure"]:
         raise error_from_details(restore["failure"])
     lines = [headline, *(f"{check['component']}: {_CHECKS[check['level']]}" for check in restore["checks"])]
+    if restore["starts_app"]:
+        lines.append(f"{restore['app']} was not running, and has been started.")
     if previous := restore["previous_backup_id"]:
-        lines.append(f"To undo it, run `iarnet backups restore {previous}`.")
+        lines.append(f"The earlier data is kept. To get it back, run `iarnet backups restore {previous}`.")
     session.output.print_result(restore, "\n".join(lines))
     for note in restore["notes"]:
         session.output.print_note(f"warning: {note}", style="yellow")

@@ -31,15 +31,12 @@ async def describe_incomplete(store: Store, app: str) -> Conflict | None:
     """Return the error that says how to recover an application's incomplete volumes, or None if it has none."""
     if not (incomplete := await list_incomplete(store, app)):
         return None
-    volume, restore = min(incomplete.items(), key=lambda item: item[1].created_at)
+    restore = min(incomplete.values(), key=lambda each: each.created_at)
     keys = ", ".join(sorted(each.key for each in incomplete))
     message = f"A restore has left incomplete data in {keys}, so {app} is not started on it."
-    hint = (
-        f"Get the earlier data back with `iarnet backups restore {restore.previous_backup_id}`, "
-        f"or restore backup {restore.backup_id} again."
-    )
-    if not await store.instances.list(app=app):
-        hint = f"Delete the data with `iarnet volumes rm {app}/{volume.key} --force`, and start {app}. {hint}"
+    hint = f"Repeat it with `iarnet backups restore {restore.backup_id} --as {app}`."
+    if restore.previous_backup_id:
+        hint += f" To get the earlier data back, run `iarnet backups restore {restore.previous_backup_id}`."
     return Conflict(message, where=app, hint=hint)
 
 

@@ -114,5 +114,7 @@ def _describe_termination(restore: Restore | None) -> DeploymentFailure:
     message, hint = "The workflow was terminated.", "Start it again."
     if restore and restore.replaced_volumes:
         message = "The workflow was terminated after it had replaced all of the data."
-        hint = f"To undo the restore, run `iarnet backups restore {restore.previous_backup_id}`."
+        hint = f"Check `iarnet status {restore.app}`."
+        if restore.previous_backup_id:
+            hint = f"To undo the restore, run `iarnet backups restore {restore.previous_backup_id}`."
     return DeploymentFailure(code="Cancelled", message=message, hint=hint)

@@ -4,25 +4,21 @@ from collections.abc import Collection, Sequence
 from datetime import datetime
 
 from iarnet.data.backups.fence import describe_incomplete
-from iarnet.data.backups.inventory import DataInstance, list_users, load_data_instances
-from iarnet.data.resources.catalog import ResourceCatalog
+from iarnet.data.backups.inventory import DataInstance, list_users
 from iarnet.errors import Conflict, InvalidComponent, InvalidInput
 from iarnet.models.access import Resource
 from iarnet.models.backup import (
     Backup,
     BackupOptions,
-    BackupPart,
     BackupPlan,
     BackupRequest,
     PartSource,
     ResourceOrigin,
     RestoreRequest,
-    RestoreUnit,
-    StagedVolume,
     backup_not_found_error,
     derive_record_id,
 )
-from iarnet.models.backup_target import LOCAL_TARGET
+from iarnet.models.backup_target import LOCAL_TARGET, NO_TARGET
 from iarnet.store.base import Store
 
 
@@ -88,26 +84,11 @@ def plan_backup(id: str, instances: Sequence[DataInstance], options: BackupOptio
     return BackupPlan(id=id, sources=tuple(sources), paused=list_users(instances, stopped))
 
 
-def plan_previous_backup(id: str, instances: Sequence[DataInstance], volumes: Sequence[StagedVolume]) -> BackupPlan:
-    """Return the backup of the volumes that a restore replaces. It copies files, so it works for a broken server."""
-    sources = []
-    for volume in volumes:
-        instance = next(
-            each.instance
-            for each in instances
-            if volume.key in each.keys and each.instance.provider_id == volume.provider_id
-        )
-        place = {"instance": instance.name, "provider_id": instance.provider_id}
-        sources.append(PartSource(component=instance.component, volume=volume.key, is_stopped=True, **place))
-    paused = list_users(instances, {(volume.provider_id, volume.key) for volume in volumes})
-    return BackupPlan(id=id, sources=tuple(sources), paused=paused)
-
-
 async def check_restore(store: Store, request: RestoreRequest) -> Backup:
     """Return the backup of a request, after the checks that need no instance.
 
     Raises:
-        NotFound: The application's project has no such backup.
+        NotFound: The application's project has no such backup, or no such target for the safety backup.
         Conflict: The backup is incomplete, or running applications mount the resource.
         InvalidInput: The resource has another type, or none that holds data.
     """
@@ -116,6 +97,8 @@ async def check_restore(store: Store, request: RestoreRequest) -> Backup:
         raise backup_not_found_error(request.backup_id)
     backup.require_complete()
     _require_components(request.components, {part.component for part in backup.parts}, f"Backup {backup.id}")
+    if request.safety_backup and request.safety_backup not in (LOCAL_TARGET, NO_TARGET):
+        await store.backup_policies.get_target(backup.project, request.safety_backup)
     resource = await store.resources.find(request.app)
     if request.verify_only or resource is None:
         return backup
@@ -127,54 +110,6 @@ async def check_restore(store: Store, request: RestoreRequest) -> Backup:
             hint = f"Stop it with `iarnet stop {binding.app}`, and start it again after the restore."
             raise Conflict(f"{binding.app} has the files of {request.app} open.", where=binding.app, hint=hint)
     return backup
-
-
-async def plan_restore(store: Store, catalog: ResourceCatalog, request: RestoreRequest) -> tuple[RestoreUnit, ...]:
-    """Match the parts of a backup with the instances that get them.
-
-    Raises:
-        Conflict: The application has no place for a part. With `verify_only`, such a part is only read.
-        IarnetError: As `check_restore`.
-    """
-    backup = await check_restore(store, request)
-    await _require_same_data_directory(store, catalog, backup, request)
-    instances = [each for each in await load_data_instances(store, catalog, request.app) if each.is_deployed]
-    units: dict[tuple[str, str], RestoreUnit] = {}
-    for index, part in enumerate(backup.parts):
-        if request.components and part.component not in request.components:
-            continue
-        matches = [each for each in instances if _accepts(each, part)]
-        if len({each.instance.provider_id for each in matches}) == 1:
-            spec, provider_id = matches[0].spec, matches[0].instance.provider_id
-            place = {"instance": spec.name, "provider_id": provider_id, "checks_health": matches[0].is_server}
-            unit = RestoreUnit.model_validate({"component": spec.component, "parts": (), **place})
-        elif request.verify_only:
-            unit = RestoreUnit(component=part.component, parts=())
-        elif not instances and (error := await describe_incomplete(store, request.app)):
-            raise error
-        else:
-            raise _no_place_error(request.app, part)
-        unit = units.get((unit.component, unit.instance), unit)
-        units[unit.component, unit.instance] = unit.model_copy(update={"parts": (*unit.parts, index)})
-    for unit in units.values():
-        if len(unit.parts) > 1 and not all(backup.parts[index].volume for index in unit.parts):
-            hint = "Restore one component at a time, with --component."
-            raise Conflict(f"{unit.component} would get both a dump and files.", where=unit.component, hint=hint)
-    return tuple(units.values())
-
-
-async def _require_same_data_directory(
-    store: Store, catalog: ResourceCatalog, backup: Backup, request: RestoreRequest
-) -> None:
-    """Refuse the files of another major version, next to which the server would start empty (decision 0180)."""
-    resource = await store.resources.find(request.app)
-    if request.verify_only or not (resource and backup.resource and any(part.volume for part in backup.parts)):
-        return
-    resource_type = catalog.get_type_of(resource)
-    before, now = (resource_type.get_major_version(each.settings) for each in (backup.resource, resource))
-    if resource_type.upgrade == "restore" and before != now:
-        message = f"Backup {backup.id} has the files of version {before}, which version {now} cannot read."
-        raise Conflict(message, where=request.app, hint="Restore it under a new name, with --as.")
 
 
 async def _find_project(store: Store, app: str) -> str:
@@ -190,21 +125,6 @@ async def _require_complete_data(store: Store, app: str) -> None:
         if await store.backups.is_paused(app, instance.name):
             message = f"{instance.component} is stopped by a backup, or by a restore that has not completed."
             raise Conflict(message, where=app, hint=f"See `iarnet backups ls {app}`, and wait or restore it.")
-
-
-def _accepts(holder: DataInstance, part: BackupPart) -> bool:
-    if part.volume:
-        return part.volume in holder.keys
-    return holder.spec.component == part.component and bool(holder.commands and holder.keys)
-
-
-def _no_place_error(app: str, part: BackupPart) -> Conflict:
-    missing = f"the volume {part.volume} on one provider" if part.volume else f"a single {part.component} of its type"
-    return Conflict(
-        f"{app} cannot take the data of {part.component}: it does not run {missing}.",
-        where=app,
-        hint=f"Deploy or start {app} first, or select other components with --component.",
-    )
 
 
 def _require_components(requested: Sequence[str], available: Collection[str], owner: str) -> None:

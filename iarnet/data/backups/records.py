@@ -35,7 +35,7 @@ async def finish_restore(store: Store, id: str, failure: DeploymentFailure | Non
     if (restore := await store.backups.get_restore(id)).status != "running":
         return restore
     if not (failure or restore.verify_only or restore.replaced_volumes):
-        failure = _SKIPPED_STEP
+        failure = _SKIPPED_STEP if (await store.backups.get(restore.backup_id)).parts else None
     await _settle_volumes(store, restore)
     if failure and not restore.verify_only and (error := await describe_incomplete(store, restore.app)):
         failure = failure.model_copy(update={"message": f"{failure.message} {error.message}", "hint": error.hint})
@@ -50,10 +50,6 @@ async def finish_restore(store: Store, id: str, failure: DeploymentFailure | Non
 
     await store.backups.update(restore.backup_id, judge)
     result = {"status": "failed" if failure else "succeeded", "failure": failure, "finished_at": now}
-    if restore.is_new and restore.previous_backup_id and not failure:
-        with suppress(NotFound):
-            await store.backups.update(restore.previous_backup_id, _mark_deleting)
-        result["previous_backup_id"] = None
     update = {**result, "replaced_volumes": ()}
     restore = await store.backups.update_restore(
         id, lambda stored: stored.model_copy(update=update) if stored.status == "running" else stored
@@ -70,15 +66,11 @@ async def _settle_volumes(store: Store, restore: Restore) -> None:
     is_incomplete = bool(await list_incomplete(store, restore.app))
     with suppress(NotFound, StaleEpoch):
         app = await store.apps.get(restore.app)
-        if app.status in ("running", "degraded", "failed"):
+        if app.status in ("running", "degraded", "failed") and (is_incomplete or not restore.starts_app):
             await store.apps.set_status(app.name, "degraded" if is_incomplete else "running", app.epoch)
     # A newer restore may already be writing to them, if this one was terminated.
     if not any(each.incomplete_volumes and each.created_at > restore.created_at for each in others):
         await store.backups.mark_complete(restore.app, restore.replaced_volumes)
-
-
-def _mark_deleting(backup: Backup) -> Backup:
-    return backup.model_copy(update={"status": "deleting"})
 
 
 async def _add_event(store: Store, record: Backup | Restore, noun: str, now: datetime) -> None:

@@ -6,6 +6,7 @@ Each snapshot holds one file. Reference: https://restic.readthedocs.io/en/stable
 import asyncio
 import hashlib
 import json
+import re
 import shutil
 from collections.abc import AsyncGenerator, AsyncIterable, AsyncIterator, Collection, Mapping, Sequence
 from contextlib import aclosing, asynccontextmanager, suppress
@@ -40,6 +41,8 @@ _FULL = ("no space left", "disk quota exceeded", "storagefull", "quotaexceeded",
 _DENIED = ("access denied", "access key", "signature", "permission denied", "read-only file system", "forbidden")
 _UNREACHABLE = ("connection refused", "connection reset", "no such host", "timeout", "unreachable", "no route to")
 _MISSING = ("no such file", "does not exist")
+# The lines of a Go stack trace: a function and, indented below it, its file; or the heading of a goroutine.
+_STACK_TRACE = re.compile(r"^(?:.*\n)?[ \t]+\S+\.(?:go|s):\d+.*$|^goroutine \d+ .*$", re.MULTILINE)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -210,8 +213,9 @@ class ResticRepository:
 
     def _explain(self, errors: str, *, is_reading: bool = False) -> IarnetError:
         """Return the error that restic's messages stand for."""
+        errors = _STACK_TRACE.sub("", errors)
         text, target = errors.lower(), f"backup target {self.name}"
-        log = tuple(line[:500] for line in errors.splitlines() if line.strip())[-_LOG_LINES:]
+        log = tuple(dict.fromkeys(line[:500] for line in errors.splitlines() if line.strip()))[-_LOG_LINES:]
 
         def build(kind: type[IarnetError], message: str, hint: str) -> IarnetError:
             return kind(message, where=self.name, hint=hint, log=log)

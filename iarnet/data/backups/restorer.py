@@ -2,26 +2,38 @@
 
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Mapping, Sequence
 from contextlib import aclosing
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from iarnet.data.backups.dumps import load_dump
-from iarnet.data.backups.inventory import DataInstance, map_volume_paths
+from iarnet.data.backups.fence import list_incomplete
+from iarnet.data.backups.inventory import DataInstance, list_users, load_data_instances, map_volume_paths
 from iarnet.data.backups.restic import ResticRepository
+from iarnet.data.backups.restore_plan import list_safety_targets
 from iarnet.data.backups.scratch import build_scratch_spec, derive_scratch_key
 from iarnet.data.backups.targets import BackupTargets
-from iarnet.data.backups.writer import find_data_instance
 from iarnet.data.resources.catalog import ResourceCatalog
 from iarnet.data.volumes.lifecycle import VolumeHelpers
 from iarnet.data.volumes.mounts import copy_verified
-from iarnet.errors import BackupError, IarnetError, InstanceFailed, ProviderRefused
-from iarnet.models.backup import BackupPart, Restore, RestoreCheck, RestoreUnit, StagedVolume, VolumeLocation
+from iarnet.errors import BackupError, Conflict, IarnetError, ImageUnavailable, InstanceFailed, ProviderRefused
+from iarnet.models.backup import (
+    BackupPart,
+    ReplacementInput,
+    ReplacementPlan,
+    Restore,
+    RestoreCheck,
+    RestoreUnit,
+    StagedVolume,
+    VolumeLocation,
+)
+from iarnet.models.backup_target import NO_TARGET
 from iarnet.models.change_lock import change_workflow_id
 from iarnet.models.component import HealthCheck
 from iarnet.models.instance import InstanceSpec
 from iarnet.models.resource_type import PASSWORD_SECRET
+from iarnet.models.volume import VolumeRecord
 from iarnet.models.volume_helper import HelperVolume, VolumeHelper
-from iarnet.providers.base import Provider, Providers
-from iarnet.providers.capabilities import get_image_store, list_spec_volume_paths, require_exec
+from iarnet.providers.base import ImageSource, Provider, Providers
+from iarnet.providers.capabilities import deliver_image, get_image_store, list_spec_volume_paths, require_exec
 from iarnet.runtime import fault_injection
 from iarnet.secrets.base import SecretStore, app_secret_prefix
 from iarnet.store.base import Store
@@ -39,11 +51,22 @@ class Restorer:
     store: Store
     secrets: SecretStore
     providers: Providers
+    images: ImageSource
     helpers: VolumeHelpers
     targets: BackupTargets
     catalog: ResourceCatalog
     firewall: FirewallController
     attach_logs: Callable[[IarnetError, Provider, InstanceSpec], Awaitable[None]]
+
+    async def load_holders(self, restore: Restore) -> list[DataInstance]:
+        """Return the holders of the application's data. One that is not deployed has the volumes it would get."""
+        deployments, parts = self.store.deployments, (await self.store.backups.get(restore.backup_id)).parts
+        deployment = await deployments.find_by_run(restore.run_id) if restore.starts_app else None
+        plan = await deployments.get_plan(deployment.id) if deployment else None
+        holders = await load_data_instances(self.store, self.catalog, restore.app, plan)
+        return [
+            h if h.is_deployed or not h.spec.image else await self._add_volumes(restore, h, parts) for h in holders
+        ]
 
     async def stage(self, restore: Restore, unit: RestoreUnit) -> list[StagedVolume]:
         """Verify a unit without touching the application's volumes. Return what is to replace them, if anything.
@@ -59,12 +82,16 @@ class Restorer:
         if not unit.instance:
             for part in parts:
                 await repository.check(part.stream)
-            await self._record_check(restore, RestoreCheck(component=unit.component, level="checksum"))
+            unused = [] if restore.verify_only else [part.volume for part in parts]
+            notes = [f"{key} was not restored, because {unit.component} no longer mounts it." for key in unused]
+            await self._record_check(restore, RestoreCheck(component=unit.component, level="checksum"), notes)
             return []
-        holder = await find_data_instance(self.store, self.catalog, restore.app, unit.instance)
-        paths = await self._map_paths(holder)
+        if not (holder := next((h for h in await self.load_holders(restore) if h.spec.name == unit.instance), None)):
+            message = f"The instance {unit.instance} no longer exists."
+            raise Conflict(message, where=unit.instance, hint=f"Check `iarnet status {restore.app}`.")
+        paths = map_volume_paths(holder.spec, await self._list_image_paths(holder) or ())
         files = [part for part in parts if part.volume]
-        dump = None if files else parts[0]
+        dump = next((part for part in parts if not part.volume), None)
         has_paths = {*holder.keys} <= {*paths.values()}
         if dump and not has_paths:
             message = f"Provider {unit.provider_id} does not know where {unit.component} mounts its volumes."
@@ -75,17 +102,40 @@ class Restorer:
         if is_started:
             await self._run_scratch_instance(restore, holder, paths, repository, parts)
         check = RestoreCheck(component=unit.component, level="health" if is_started else "files")
-        await self._record_check(restore, check, _list_notes(holder, files))
-        return [] if restore.verify_only else await self._list_staged(restore, holder, files)
+        await self._record_check(restore, check, _list_notes(holder, parts))
+        return [] if restore.verify_only else await self._list_staged(restore, holder, paths, parts)
+
+    async def plan_replacement(self, restore: Restore, staged: Sequence[StagedVolume]) -> ReplacementPlan:
+        """Find out what the volumes hold now, and who uses them."""
+        app, epoch = restore.app, (await self.store.apps.get(restore.app)).epoch
+        restore = await self.store.backups.update_restore(restore.id, lambda r: r.model_copy(update={"epoch": epoch}))
+        incomplete, volumes = await list_incomplete(self.store, app), []
+        for volume in staged:
+            exists = volume.key in await self.helpers.list_volume_keys(app, volume.provider_id)
+            state = "missing" if not exists else "incomplete" if volume.location in incomplete else "present"
+            volumes.append(volume.model_copy(update={"earlier_data": state}))
+        present = [volume for volume in volumes if volume.earlier_data == "present"]
+        await self._record_volumes(restore, present)  # the store of a new node does not know them
+        holders = await load_data_instances(self.store, self.catalog, app)
+        return ReplacementPlan(
+            replacement=ReplacementInput(restore_id=restore.id, volumes=tuple(volumes)),
+            paused=list_users(holders, {(volume.provider_id, volume.key) for volume in volumes}),
+            safety_targets=await list_safety_targets(self.store, restore) if present else (),
+        )
 
     async def replace(self, restore: Restore, volumes: Sequence[StagedVolume]) -> None:
         """Overwrite volumes that are not in use with their scratch volumes, and compare the checksums."""
-        (await self.store.backups.get(restore.previous_backup_id or "")).require_complete()
+        present = {volume.key for volume in volumes if volume.earlier_data == "present"}
+        if restore.safety_backup != NO_TARGET and (unsaved := present - (await self._list_saved(restore)).keys()):
+            message = f"The safety backup lacks {min(unsaved)}."
+            raise BackupError(message, where=restore.app, hint="Restore the backup again.")
         locations = tuple(volume.location for volume in volumes)
         await self.store.backups.begin_overwrite(restore.id, locations)
+        await self._record_volumes(restore, volumes)
         for volume in volumes:
-            helper = _build_helper(restore, volume.provider_id, [volume.scratch_key, volume.key])
-            async with self.helpers.open(helper) as mounted:
+            helper = _build_helper(restore, volume.provider_id, [volume.scratch_key], volume.storage_bytes)
+            mounts = (*helper.volumes, HelperVolume(key=volume.key, path=volume.path))
+            async with self.helpers.open(helper.model_copy(update={"volumes": mounts})) as mounted:
                 copied = await copy_verified(mounted.select(volume.scratch_key), mounted.select(volume.key))
             if copied.sha256 != volume.sha256:
                 message = f"The restored copy of {volume.key} changed after its verification."
@@ -93,7 +143,7 @@ class Restorer:
             fault_injection.crash_if_fault_armed("backup.replaced")
         await self._end_overwrite(restore, locations)
 
-    async def check_previous_backup(self, restore: Restore) -> None:
+    async def check_safety_backup(self, restore: Restore) -> None:
         """Read the backup of the data that is about to be replaced. Raises `BackupCorrupt`."""
         backup = await self.store.backups.get(restore.previous_backup_id or "")
         repository = await self.targets.open_for_reading(backup)
@@ -101,18 +151,22 @@ class Restorer:
             await repository.check(part.stream)
 
     async def revert(self, restore: Restore, volumes: Sequence[StagedVolume]) -> None:
-        """Write the data from before the restore back to volumes that are not in use."""
-        backup = await self.store.backups.get(restore.previous_backup_id or "")
-        backup.require_complete()
-        repository = await self.targets.open_for_reading(backup)
+        """Write the safety backup back to volumes that are not in use, and delete those that the restore created."""
+        if not (restore.incomplete_volumes or restore.replaced_volumes):
+            return
         await self.store.backups.begin_overwrite(restore.id, [volume.location for volume in volumes])
         # A full disk may be why the restore has failed.
         await self.remove_scratch(restore)
-        streams = {part.volume: part.stream for part in backup.parts}
+        saved = await self._list_saved(restore)
         for volume in volumes:
-            helper = _build_helper(restore, volume.provider_id, [volume.key])
-            async with self.helpers.open(helper) as mounted, aclosing(repository.read(streams[volume.key])) as data:
-                await mounted.import_archive(volume.key, data)
+            if volume.earlier_data == "missing":
+                await self.helpers.delete_volumes(restore.app, volume.provider_id, {volume.key})
+            elif volume.earlier_data == "present":
+                backup = await self.store.backups.get(restore.previous_backup_id or "")
+                data = (await self.targets.open_for_reading(backup)).read(saved[volume.key].stream)
+                helper = _build_helper(restore, volume.provider_id, [volume.key])
+                async with aclosing(data), self.helpers.open(helper) as mounted:
+                    await mounted.import_archive(volume.key, data)
         await self._end_overwrite(restore, ())
 
     async def remove_scratch(self, restore: Restore) -> None:
@@ -124,6 +178,12 @@ class Restorer:
             await self.helpers.delete_volumes(restore.app, provider_id, scratch)
         await self.store.backups.update_restore(restore.id, lambda r: r.model_copy(update={"scratch_providers": ()}))
 
+    async def add_note(self, restore: Restore, note: str) -> None:
+        """Add a warning to a restore, unless it has it."""
+        await self.store.backups.update_restore(
+            restore.id, lambda r: r.model_copy(update={"notes": tuple(dict.fromkeys((*r.notes, note)))})
+        )
+
     async def _end_overwrite(self, restore: Restore, replaced: tuple[VolumeLocation, ...]) -> None:
         def change(stored: Restore) -> Restore:
             stored.require_running()
@@ -131,10 +191,38 @@ class Restorer:
 
         await self.store.backups.update_restore(restore.id, change)
 
-    async def _map_paths(self, holder: DataInstance) -> dict[str, str]:
+    async def _list_saved(self, restore: Restore) -> dict[str, BackupPart]:
+        if not restore.previous_backup_id:
+            return {}
+        (backup := await self.store.backups.get(restore.previous_backup_id)).require_complete()
+        return {part.volume: part for part in backup.parts}
+
+    async def _record_volumes(self, restore: Restore, volumes: Iterable[StagedVolume]) -> None:
+        """Record where volumes are, so that every later plan places their components there."""
+        records = [VolumeRecord(app=restore.app, epoch=restore.epoch, **dict(each.location)) for each in volumes]
+        await self.store.volumes.record(records)
+
+    async def _add_volumes(self, restore: Restore, holder: DataInstance, parts: Sequence[BackupPart]) -> DataInstance:
+        """Give a holder that is not deployed the volumes of its spec and its image, whether or not they exist."""
+        spec, provider = holder.spec, self.providers.get(holder.instance.provider_id)
+        if not any(part.component == spec.component or spec.can_mount(part.volume) for part in parts):
+            return holder
+        if holder.is_server:
+            try:
+                await deliver_image(provider, self.images, spec.image, spec.image_pin, spec.project)
+            except ImageUnavailable as error:
+                # Only a deployment builds an image.
+                await self.add_note(restore, f"No scratch instance of {spec.component} can start. {error.message}")
+                holder = replace(holder, is_server=False, commands=None)
+        image_paths = await self._list_image_paths(holder)
+        keys = [*map_volume_paths(spec, image_paths or ()).values()]
+        if image_paths is None:
+            keys += [*holder.instance.volumes, *(part.volume for part in parts if spec.can_mount(part.volume))]
+        return holder.with_volumes(keys)
+
+    async def _list_image_paths(self, holder: DataInstance) -> list[str] | None:
         images = get_image_store(self.providers.get(holder.instance.provider_id))
-        image_paths = await list_spec_volume_paths(images, holder.spec) if images else None
-        return map_volume_paths(holder.spec, image_paths or ())
+        return await list_spec_volume_paths(images, holder.spec) if images and holder.spec.image else None
 
     async def _prepare_scratch(self, restore: Restore, holder: DataInstance) -> None:
         """Record the provider for the cleanup, and remove what an earlier attempt has left there."""
@@ -183,9 +271,9 @@ class Restorer:
             await self.firewall.prepare_start(provider, holder.spec)
             await provider.wait_ready(spec, "healthy", await provider.deploy(spec))
             fault_injection.crash_if_fault_armed("backup.scratch-started")
-            if holder.commands and not parts[0].volume:
+            if holder.commands and (dump := next((part for part in parts if not part.volume), None)):
                 await _wait_for_port(provider, spec)
-                async with aclosing(repository.read(parts[0].stream)) as data:
+                async with aclosing(repository.read(dump.stream)) as data:
                     await load_dump(require_exec(provider), spec, holder.commands.restore, data)
                 # The second start shows that the volumes hold the data.
                 await _stop_cleanly(provider, spec)
@@ -217,24 +305,27 @@ class Restorer:
             raise BackupError(message, where=spec.app, hint=hint, log=error.log) from error
 
     async def _list_staged(
-        self, restore: Restore, holder: DataInstance, files: Sequence[BackupPart]
+        self, restore: Restore, holder: DataInstance, paths: Mapping[str, str], parts: Sequence[BackupPart]
     ) -> list[StagedVolume]:
-        """Return the extracted volumes, or after a dump, those in which the server has stored anything."""
+        """Return the extracted volumes, and after a dump, those in which the server has stored anything."""
         provider_id = holder.instance.provider_id
         existing = await self.helpers.list_volume_keys(restore.app, provider_id)
-        wanted = [part.volume for part in files] or holder.keys
+        files = [part.volume for part in parts if part.volume]
+        wanted = files if len(files) == len(parts) else holder.keys
         keys = {derive_scratch_key(restore.scratch_component, key): key for key in wanted}
-        keys = {scratch: key for scratch, key in keys.items() if files or scratch in existing}
+        keys = {scratch: key for scratch, key in keys.items() if key in files or scratch in existing}
         staged = []
         if keys:
             helper = _build_helper(restore, provider_id, keys).model_copy(update={"writable": False})
             async with self.helpers.open(helper) as mounted:
                 for scratch, key in keys.items():
                     checksum = await mounted.select(scratch).compute_checksum()
-                    if files or checksum.size_bytes:
+                    if key in files or checksum.size_bytes:
                         place = {"provider_id": provider_id, "key": key, "scratch_key": scratch}
-                        staged.append(StagedVolume(sha256=checksum.sha256, **place))
-        if not staged:
+                        path = next((path for path in paths if paths[path] == key), "")
+                        claim = {"path": path, "storage_bytes": holder.spec.resources.storage_bytes}
+                        staged.append(StagedVolume.model_validate({"sha256": checksum.sha256, **place, **claim}))
+        if len(staged) < len(parts):
             message = f"{holder.spec.component} does not keep its data in a volume."
             raise BackupError(message, where=restore.app, hint="Mount a volume where it stores its data.")
         return staged
@@ -276,9 +367,10 @@ def _has_other_secrets(holder: DataInstance, parts: Sequence[BackupPart]) -> boo
     return any(part.secret_versions != holder.spec.secret_versions for part in parts)
 
 
-def _list_notes(holder: DataInstance, files: Sequence[BackupPart]) -> list[str]:
+def _list_notes(holder: DataInstance, parts: Sequence[BackupPart]) -> list[str]:
+    files = [part for part in parts if part.volume]
     notes = [f"Files in {part.volume} changed while the backup was made." for part in files if not part.is_consistent]
     # The types without a dump command take their password from the environment at every start.
-    if holder.commands and not holder.rotate and _has_other_secrets(holder, files):
+    if holder.commands and not holder.rotate and len(files) == len(parts) and _has_other_secrets(holder, files):
         notes.append(f"The files of {holder.spec.component} hold the passwords from the time of the backup.")
     return notes

@@ -2104,7 +2104,7 @@ export interface paths {
          * Verify a backup
          * @description Restore a backup into a scratch instance and check its health. The application's data is not touched.
          *
-         *     If the application is stopped or deleted, the backup is only read and compared with its checksums. A project
+         *     If the application and its volumes are deleted, the backup is only read and compared with its checksums. A project
          *     verifies one backup at a time.
          */
         post: operations["verifyBackup"];
@@ -2127,7 +2127,7 @@ export interface paths {
          * Restore a backup
          * @description Verify a backup, back up the current data, and replace it. The backup stays within its project.
          *
-         *     Creating a resource also needs the permission `resource.create`.
+         *     An application that is not running is started. Creating a resource also needs the permission `resource.create`.
          */
         post: operations["restoreBackup"];
         delete?: never;
@@ -17946,8 +17946,9 @@ export interface components {
          *
          *     Attributes:
          *         step: The step that is running, or at which it ended.
-         *         is_new: `app` had no usable data, so the backup of its earlier data is deleted after a success.
-         *         previous_backup_id: The backup of the data that was replaced. Restoring it undoes this restore.
+         *         starts_app: `app` was not running, so a deployment starts it once its volumes are restored.
+         *         safety_backup: As in the request.
+         *         previous_backup_id: The safety backup, of the data that was replaced. Restoring it undoes this restore.
          *         epoch: The application's epoch before its instances were stopped. After a newer change, nothing is written.
          *         incomplete_volumes: The volumes that it has partly overwritten. Nothing starts on them until they are restored
          *             or deleted, and both backups are kept until then.
@@ -17977,10 +17978,12 @@ export interface components {
              */
             verify_only: boolean;
             /**
-             * Is New
+             * Starts App
              * @default false
              */
-            is_new: boolean;
+            starts_app: boolean;
+            /** Safety Backup */
+            safety_backup: string | null;
             /**
              * Status
              * @default running
@@ -18088,6 +18091,11 @@ export interface components {
              * @default false
              */
             replace?: boolean;
+            /**
+             * Safety Backup
+             * @description The target for a backup of the data that is replaced, or `none` to discard that data. By default, the first that works of the schedule's target, `local` and the target of the restored backup.
+             */
+            safety_backup?: string | null;
         };
         /**
          * Retention

@@ -9,7 +9,7 @@ import { NameChoice } from "@/features/scheduling/MemberChoice";
 import { option, repeat } from "@/features/tasks/commands";
 import { isValidName } from "@/features/tasks/form";
 import { formatDateTime } from "@/lib/format";
-import { formatStopOption, StopField, TargetField } from "./BackupFields";
+import { formatStopOption, SafetyBackupField, StopField, TargetField } from "./BackupFields";
 import { useT } from "./locales";
 import { type Backup, schedulesQuery, selectBackup } from "./queries";
 
@@ -88,11 +88,13 @@ export function RestoreDialog({ backup, onClose }: BackupDialogProps) {
   const all = [...new Set(backup.parts.map(({ component }) => component))];
   const [name, setName] = useState(backup.app);
   const [selected, setSelected] = useState(all);
+  const [safety, setSafety] = useState("");
   const exists = !!owners.data?.some((each) => each.name === name && each.project === backup.project);
   const canCreate = !!backup.resource && can("resource.create", backup.project);
   const components = selected.length === all.length ? [] : selected;
+  const safetyBackup = (exists && safety) || undefined;
   async function restore() {
-    const body = { into: name, components, replace: exists };
+    const body = { into: name, components, replace: exists, safety_backup: safetyBackup };
     const { run } = await unwrap(api.POST("/api/v1/backups/{backup_id}/restore", { ...selectBackup(backup), body }));
     track({ run, pending: t("restore.pending", { name }), done: t("restore.done", { name }) });
   }
@@ -112,6 +114,7 @@ export function RestoreDialog({ backup, onClose }: BackupDialogProps) {
         ...["backups", "restore", backup.id],
         ...option("--as", name === backup.app ? undefined : name),
         ...repeat("--component", components),
+        ...option("--safety-backup", safetyBackup),
       ]}
       onConfirm={restore}
     >
@@ -122,11 +125,12 @@ export function RestoreDialog({ backup, onClose }: BackupDialogProps) {
         onChange={setName}
       />
       {all.length > 1 && <NameChoice label={t("components")} names={all} selected={selected} onChange={setSelected} />}
+      {exists && <SafetyBackupField app={name} value={safety} onChange={setSafety} />}
       {owners.error && <Problem error={owners.error} />}
       {isKnown &&
         (exists ? (
           <Alert tone="warning" title={t("restore.replaces", { name })}>
-            {t("restore.steps")}
+            {t(safety === "none" ? "restore.discards" : "restore.steps")} {t("restore.starts", { name })}
           </Alert>
         ) : (
           <Alert title={t(canCreate ? "restore.creates" : "restore.missing", { name })} />

@@ -11,11 +11,32 @@ interface TargetFieldProps {
   onChange: (value: string) => void;
 }
 
+function useTargetNames(app: string): string[] {
+  const project = useDataOwners().data?.find(({ name }) => name === app)?.project;
+  return (useQuery(targetsQuery).data ?? []).filter((each) => each.project === project).map(({ name }) => name);
+}
+
+/** Ask where a restore backs up the data that it replaces. The empty value leaves that to the node. */
+export function SafetyBackupField({ app, value, onChange }: TargetFieldProps) {
+  const t = useT();
+  const names = useTargetNames(app);
+  return (
+    <Field label={t("restore.safety")}>
+      <Select value={value} onChange={(event) => onChange(event.target.value)}>
+        <option value="">{t("restore.safetyAutomatic")}</option>
+        {names.map((name) => (
+          <option key={name}>{name}</option>
+        ))}
+        <option value="none">{t("restore.safetyNone")}</option>
+      </Select>
+    </Field>
+  );
+}
+
 /** Ask for a backup target. */
 export function TargetField({ app, value, onChange }: TargetFieldProps) {
   const t = useT();
-  const project = useDataOwners().data?.find(({ name }) => name === app)?.project;
-  const names = (useQuery(targetsQuery).data ?? []).filter((each) => each.project === project).map(({ name }) => name);
+  const names = useTargetNames(app);
   return (
     <Field label={t("target")} hint={value === "local" && t("localHint")}>
       <Select value={value} onChange={(event) => onChange(event.target.value)}>

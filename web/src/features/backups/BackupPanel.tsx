@@ -89,12 +89,13 @@ function RestoreItem({ restore }: { restore: Restore }) {
           {t(`levels.${level}`, { name: component })}
         </p>
       ))}
+      {restore.starts_app && status === "succeeded" && <p>{t("history.started", { name: restore.app })}</p>}
       {restore.notes.map((note) => (
         <p key={note}>
           <InlineCode text={note} />
         </p>
       ))}
-      {previous && !restore.is_new && (
+      {previous && (
         <Link to={`/backups?backup=${previous}`} className="link w-fit underline">
           {t("history.previous", { id: previous })}
         </Link>

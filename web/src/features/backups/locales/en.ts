@@ -39,7 +39,7 @@ export const en = {
     never: "Never",
   },
   steps: {
-    deploying: "Deploying the new resource…",
+    deploying: "Planning the start and preparing the images…",
     verifying: "Verifying the backup…",
     saving: "Backing up the current data…",
     replacing: "Replacing the data…",
@@ -56,6 +56,7 @@ export const en = {
     empty: "It has not been restored or verified.",
     verification: "Verification",
     restore: "Restore into {{name}}",
+    started: "{{name}} was not running, and has been started.",
     previous: "Backup {{id}} has the earlier data",
   },
   create: {
@@ -80,6 +81,11 @@ export const en = {
     title: "Restore backup {{id}}",
     into: "Restore into",
     intoHint: "An unused name creates a resource with the same type and settings.",
+    safety: "Safety backup of the current data",
+    safetyAutomatic: "To the first target that works",
+    safetyNone: "None: discard the current data",
+    discards: "The backup is verified first. The current data is then overwritten, and you cannot undo the restore.",
+    starts: "If {{name}} is not running, it is started.",
     replaces: "This replaces the data of {{name}}.",
     steps:
       "The backup is verified first. The components then stop, and their data is backed up, so that you can undo the restore.",

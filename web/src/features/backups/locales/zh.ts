@@ -42,7 +42,7 @@ export const zh: Translation<typeof en> = {
     never: "从不",
   },
   steps: {
-    deploying: "正在部署新的托管资源…",
+    deploying: "正在规划启动并准备镜像…",
     verifying: "正在验证备份…",
     saving: "正在备份当前数据…",
     replacing: "正在替换数据…",
@@ -59,6 +59,7 @@ export const zh: Translation<typeof en> = {
     empty: "尚未恢复或验证过。",
     verification: "验证",
     restore: "恢复到 {{name}}",
+    started: "{{name}} 此前未运行，现已启动。",
     previous: "之前的数据保存在备份 {{id}} 中",
   },
   create: {
@@ -83,6 +84,11 @@ export const zh: Translation<typeof en> = {
     title: "恢复备份 {{id}}",
     into: "恢复到",
     intoHint: "填写未使用的名称，将创建类型和设置相同的托管资源。",
+    safety: "现有数据的安全备份",
+    safetyAutomatic: "保存到第一个可用的目标",
+    safetyNone: "不备份：丢弃现有数据",
+    discards: "首先验证备份，然后覆盖现有数据。此次恢复无法撤销。",
+    starts: "如果 {{name}} 未运行，将会启动它。",
     replaces: "这将替换 {{name}} 的数据。",
     steps: "首先验证备份，然后停止组件并备份其现有数据，以便撤销此次恢复。",
     creates: "这将创建托管资源 {{name}}。",
