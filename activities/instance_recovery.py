@@ -226,9 +226,10 @@ async def _is_healthy(target: RestartInput, instance: Instance, provider: Provid
     """Check whether the instance is healthy now. The event that triggered the restart may be stale."""
     if instance.state != "running":
         return False
-    if target.reason == "died":
+    if target.reason == "died" or spec.health is None:
         return True
-    return spec.health is None or (await provider.probe(instance.name, spec.health)).ready
+    result = await provider.probe(instance.name, spec.health)
+    return result.ready or result.frozen
 
 
 def _describe_restart(target: RestartInput, before: Instance | None, after: Instance) -> str:

@@ -230,12 +230,14 @@ class ProbeResult(Value):
     Attributes:
         detail: The probe and its response.
         running: False if the instance was not running, so nothing was probed.
+        frozen: The instance is frozen for a backup, so the failure says nothing about its health.
         server_error: The application itself responded with an error (HTTP status 500).
     """
 
     ready: bool
     detail: str = ""
     running: bool = True
+    frozen: bool = False
     server_error: bool = False
 
 

@@ -53,6 +53,7 @@ class ProviderCapabilities(Value):
             because it has no registry. Unless by transfer, it implements `RegistryImages`.
         app_networks: It implements `AppNetworks`.
         exec: It implements `Exec`.
+        freezing: It implements `Freezing`.
         port_inspection: It implements `PortInspection`.
         port_forwarding: It implements `PortForwarding`.
         container_options: The fields of `ContainerOptions` that a component may set; null means all.
@@ -80,6 +81,7 @@ class ProviderCapabilities(Value):
     image_delivery: Literal["transfer", "registry", "none"] = "transfer"
     app_networks: bool = True
     exec: bool = True
+    freezing: bool = False
     port_inspection: bool = True
     port_forwarding: bool = False
     container_options: tuple[str, ...] | None = None

@@ -159,7 +159,9 @@ class LivenessProber:
             target.due = inf
             return
         target.due = loop_time() + check.interval_s
-        if await self._is_live(target.instance, check.periodic):
+        if (is_live := await self._is_live(target.instance, check.periodic)) is None:
+            return
+        if is_live:
             target.failures = 0
         elif target.failures is not None or self._is_past_start_period(target.instance, check):
             target.failures = (target.failures or 0) + 1
@@ -178,9 +180,10 @@ class LivenessProber:
         started_at = instance.started_at
         return started_at is not None and (self._clock() - started_at).total_seconds() > check.start_period_s
 
-    async def _is_live(self, instance: Instance, check: HealthCheck) -> bool:
-        """Probe an instance. A removed instance passes, because its removal produces its own event."""
+    async def _is_live(self, instance: Instance, check: HealthCheck) -> bool | None:
+        """Probe an instance, or return None if it is frozen. A removed one passes: its removal has its own event."""
         try:
-            return (await self._provider.probe(instance.name, check)).ready
+            result = await self._provider.probe(instance.name, check)
         except NotFound:
             return True
+        return None if result.frozen else result.ready

@@ -552,6 +552,25 @@ class PortForwarding(Protocol):
         ...
 
 
+class Freezing(Protocol):
+    """Suspending all processes of an instance without their knowledge. Declared by `capabilities.freezing`."""
+
+    async def freeze(self, name: str, duration_s: float) -> bool:
+        """Keep an instance frozen for a duration from now, or thaw it with zero.
+
+        It thaws without another call: when the duration ends, or when the node that owns the provider stops or
+        starts. Until then it counts as running, and its probes report `frozen`.
+
+        Returns:
+            Whether it was frozen when the call arrived.
+
+        Raises:
+            NotFound: The instance doesn't exist.
+            Conflict: The instance is to be frozen, but is not running.
+        """
+        ...
+
+
 class DiskMeasurement(Protocol):
     """The disk usage of instances. Declared by `capabilities.disk_limit="measured"`."""
 

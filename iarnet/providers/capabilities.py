@@ -16,6 +16,7 @@ from iarnet.providers.base import (
     DiskMeasurement,
     EgressControl,
     Exec,
+    Freezing,
     HostPorts,
     ImageCatalog,
     ImageRemoval,
@@ -156,6 +157,13 @@ def require_exec(provider: Provider) -> Exec:
     if not provider.info.capabilities.exec:
         raise _unsupported_error(provider, "running commands in instances")
     return cast(Exec, provider)
+
+
+def require_freezing(provider: Provider) -> Freezing:
+    """Return the provider's freezing of instances. Raises `ProviderRefused`."""
+    if not provider.info.capabilities.freezing:
+        raise _unsupported_error(provider, "freezing instances")
+    return cast(Freezing, provider)
 
 
 def require_port_forwarding(provider: Provider) -> PortForwarding:

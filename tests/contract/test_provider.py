@@ -32,13 +32,19 @@ from iarnet.providers.base import (
     AppNetworks,
     Exec,
     ExecSession,
+    Freezing,
     HostPorts,
     ImageStore,
     PortForwarding,
     PortInspection,
     Provider,
 )
-from iarnet.providers.capabilities import require_disk_measurement, require_port_forwarding, require_task_files
+from iarnet.providers.capabilities import (
+    require_disk_measurement,
+    require_freezing,
+    require_port_forwarding,
+    require_task_files,
+)
 from iarnet.providers.exec_result import collect_exec_result
 from iarnet.providers.kubernetes.provider import CAPABILITIES
 from iarnet.providers.process.provider import PROCESS_CAPABILITIES
@@ -71,6 +77,7 @@ OPTIONAL_PROTOCOLS = {
     "publish_ports": HostPorts,
     "app_networks": AppNetworks,
     "exec": Exec,
+    "freezing": Freezing,
     "port_inspection": PortInspection,
     "port_forwarding": PortForwarding,
 }
@@ -675,6 +682,32 @@ async def test_connects_to_a_port_that_is_not_published(harness: ProviderHarness
         await _exchange(harness, instance.name, PORT)
     with pytest.raises(NotFound):
         await _exchange(harness, "iarnet-absent-web-r1-0", PORT)
+
+
+@pytest.mark.requires("freezing")
+async def test_frozen_instance_thaws_on_request_or_by_itself(harness: ProviderHarness) -> None:
+    await harness.provider.check_health()
+    if not harness.provider.info.capabilities.freezing:
+        with pytest.raises(ProviderRefused):
+            require_freezing(harness.provider)
+        return
+    name, freezing = (await harness.provider.deploy(instance_spec(harness))).name, require_freezing(harness.provider)
+    await _until_ready(harness, name)
+    assert [await freezing.freeze(name, 60) for _ in range(2)] == [False, True]
+    probed = await harness.provider.probe(name, HTTP)
+    assert (probed.ready, probed.running, probed.frozen) == (False, True, True)
+    assert [await freezing.freeze(name, 0) for _ in range(2)] == [True, False]
+
+    await freezing.freeze(name, 0.2)
+    await _until_ready(harness, name)
+    assert not await freezing.freeze(name, 0)
+
+    await freezing.freeze(name, 60)
+    await harness.provider.stop(name)
+    with pytest.raises(Conflict):
+        await freezing.freeze(name, 60)
+    with pytest.raises(NotFound):
+        await freezing.freeze("iarnet-absent-web-r1-0", 60)
 
 
 async def _exchange(harness: ProviderHarness, name: str, port: int) -> bytes:

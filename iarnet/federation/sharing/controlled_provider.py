@@ -20,6 +20,7 @@ from iarnet.providers.base import ByteStream, ContainerProvider, ExecSession, Im
 from iarnet.providers.capabilities import (
     require_disk_measurement,
     require_egress_control,
+    require_freezing,
     require_image_removal,
     require_network_lookup,
     require_port_forwarding,
@@ -119,6 +120,10 @@ class ControlledProvider:
     async def stop(self, name: str) -> bool:
         """Stop an instance."""
         return await self._provider.stop(await self._require_instance(name))
+
+    async def freeze(self, name: str, duration_s: float) -> bool:
+        """Freeze or thaw an instance."""
+        return await require_freezing(self._provider).freeze(await self._require_instance(name), duration_s)
 
     async def restart(self, name: str) -> Instance:
         """Restart an instance."""

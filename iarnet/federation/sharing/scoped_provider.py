@@ -44,6 +44,7 @@ from iarnet.providers.capabilities import (
     require_disk_measurement,
     require_egress_control,
     require_exec,
+    require_freezing,
     require_host_ports,
     require_image_removal,
     require_image_store,
@@ -404,6 +405,10 @@ class ScopedProvider:
         """Stop one of the scope's instances. It keeps its resources, so that it can be restarted."""
         async with self._partition.lock(_require_instance_name(name)):
             return await self._provider.stop(name)
+
+    async def freeze(self, name: str, duration_s: float) -> bool:
+        """Freeze or thaw one of the scope's instances."""
+        return await require_freezing(self._provider).freeze(_require_instance_name(name), duration_s)
 
     async def restart(self, name: str) -> Instance:
         """Restart one of the scope's instances, unless it is a task."""

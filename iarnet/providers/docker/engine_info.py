@@ -77,6 +77,8 @@ def _detected_fields(
 ) -> dict[str, Any]:
     capabilities = ProviderCapabilities(
         gpu=has_nvidia_runtime(info),
+        # A rootless engine has no control groups, unless they are of version 2.
+        freezing=info.get("CgroupDriver") != "none",
         gateway=gateway,
         tunnels=gateway,
         firewall=("allow-app", "restrict-sources", "deny-egress") if gateway else (),

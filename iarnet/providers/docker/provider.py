@@ -56,6 +56,7 @@ from iarnet.providers.docker.devices import EngineDevices
 from iarnet.providers.docker.egress_filter import apply_egress_filter
 from iarnet.providers.docker.engine_info import check_engine_health, parse_architecture
 from iarnet.providers.docker.fencing import EpochFence
+from iarnet.providers.docker.freezer import ContainerFreezer
 from iarnet.providers.docker.gateway_container import (
     DEFAULT_BASE_IMAGE,
     GatewayContainer,
@@ -176,6 +177,7 @@ class DockerProvider:
         self._routes = LocalRoutes(self._engine, self._netlink, self._names)
         self._bandwidth = BandwidthLimiter(self._engine, self._netlink, self._names)
         self._networks = DockerNetworks(self._engine, self._names, network_pool, self._routes)
+        self._freezer = ContainerFreezer(self._engine, owner)
         self._stopper = ContainerStopper(self._slow_engine, clock)
         self.gateway_container = self._new_gateway_container()
         """The engine's gateway container, which may not exist yet; None if it is disabled."""
@@ -373,9 +375,16 @@ class DockerProvider:
 
     async def probe(self, name: str, check: HealthCheck) -> ProbeResult:
         """Run a health check once, by the most direct path to the container."""
-        return await self._prober.probe(
-            instance_from_container(await self._require_container(name), self.info.id), check
-        )
+        found = await self._require_container(name)
+        if not self._freezer.is_frozen(found["Id"]):
+            result = await self._prober.probe(instance_from_container(found, self.info.id), check)
+            if result.ready or not self._freezer.is_frozen(found["Id"]):
+                return result
+        return ProbeResult(ready=False, frozen=True, detail="frozen for a backup")
+
+    async def freeze(self, name: str, duration_s: float) -> bool:
+        """Pause the instance's container for a duration, or unpause it."""
+        return await self._freezer.freeze((await self._require_container(name))["Id"], duration_s)
 
     async def list_listeners(self, name: str) -> tuple[ListeningSocket, ...] | None:
         """Return the container's listening TCP sockets from its `/proc/net` tables, or None."""
@@ -432,6 +441,8 @@ class DockerProvider:
             self._engine, gateway=self._gateway, gateway_image=self._gateway_image
         )
         if detected:
+            with suppress(IarnetError):  # the next check tries again
+                await self._freezer.thaw_abandoned()
             detected["capabilities"] = self._devices.adjust_capabilities(detected["capabilities"])
         self.info = self.info.model_copy(update=detected)
         return health
@@ -455,6 +466,7 @@ class DockerProvider:
         if partition.borrowed_images:
             partition.borrowed_images.lock_name = self._images.lock
         partition.gateway_container = self.gateway_container
+        partition._freezer = self._freezer
         partition._devices = self._devices
         partition._prober = ContainerProber(partition._engine, secrets, self.gateway_container)
         return partition
@@ -500,6 +512,8 @@ class DockerProvider:
 
     async def aclose(self) -> None:
         """Close the engine connection and its thread pools."""
+        if not self.borrowed_images:  # a partition uses the owner's freezer
+            await self._freezer.aclose()
         await self._engine.aclose()
         await self._slow_engine.aclose()
 

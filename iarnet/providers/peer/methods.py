@@ -124,6 +124,12 @@ class HoldArguments(InstanceArguments):
     duration_s: float = Field(ge=0, allow_inf_nan=False)
 
 
+class FreezeArguments(InstanceArguments):
+    """The arguments of `Freezing.freeze`."""
+
+    duration_s: float = Field(ge=0, le=60)
+
+
 class WaitArguments(Value):
     """The arguments of `Provider.wait_ready`."""
 
@@ -290,6 +296,12 @@ WAIT_READY = Call(
     _START_TIMEOUT_S,
 )
 STOP = Call("provider.stop", InstanceArguments, bool, lambda s, a: s.provider.stop(a.name), _STOP_TIMEOUT_S)
+FREEZE = Call(
+    "provider.freeze",
+    FreezeArguments,
+    bool,
+    lambda s, a: capabilities.require_freezing(s.provider).freeze(a.name, a.duration_s),
+)
 RESTART = Call(
     "provider.restart", InstanceArguments, Instance, lambda s, a: s.provider.restart(a.name), _STOP_TIMEOUT_S
 )
@@ -397,7 +409,7 @@ LOGS = Feed("provider.logs", LogArguments, LogLine, lambda s, a: s.provider.logs
 EVENTS = Feed("provider.events", NoArguments, ProviderEvent, lambda s, _: s.provider.events(s.owner))
 
 CALLS: tuple[Call[Any, Any], ...] = (
-    *(RESERVE_TASK, HOLD_ALLOCATION, WAIT_FOR_CAPACITY, PREEMPT),
+    *(RESERVE_TASK, HOLD_ALLOCATION, WAIT_FOR_CAPACITY, PREEMPT, FREEZE),
     *(CHECK_HEALTH, CAPACITY, USAGE, DEPLOY, WAIT_READY, STOP, RESTART, REMOVE, RELEASE, INSPECT, LIST_INSTANCES),
     *(LIST_MANAGED_OBJECTS, REMOVE_MANAGED_OBJECT, MEASURE_VOLUMES, MEASURE_DISK, PROBE, LIST_LISTENERS),
     *(LIST_IMAGE_VOLUME_PATHS, ENSURE_NETWORK, FIND_NETWORK, RESTRICT_EGRESS, IS_HOST_PORT_FREE),

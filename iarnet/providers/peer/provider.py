@@ -175,6 +175,10 @@ class PeerProvider:
         """Stop the instance."""
         return await self._call(methods.STOP, InstanceArguments(name=name))
 
+    async def freeze(self, name: str, duration_s: float) -> bool:
+        """Let the peer freeze or thaw the instance. The peer keeps the timer."""
+        return await self._call(methods.FREEZE, methods.FreezeArguments(name=name, duration_s=duration_s))
+
     async def restart(self, name: str) -> Instance:
         """Restart the instance in place."""
         return self._accept(await self._call(methods.RESTART, InstanceArguments(name=name)), name)
