@@ -6,10 +6,12 @@ from activities.change_starter import check_automatic_change
 from activities.forced_kill import record_forced_kill
 from activities.heartbeat import auto_heartbeat
 from activities.instance_locks import InstanceLocks
+from iarnet.data.backups.backup_plan import apply_plan, plan_backup
 from iarnet.data.backups.inventory import load_data_instances
-from iarnet.data.backups.plans import build_backup, plan_backup
+from iarnet.data.backups.plans import build_backup
 from iarnet.data.backups.records import finish_backup
 from iarnet.data.backups.retention import select_expired
+from iarnet.data.backups.snapshots import Snapshotter
 from iarnet.data.backups.targets import BackupTargets
 from iarnet.data.backups.writer import BackupWriter
 from iarnet.data.resources.catalog import ResourceCatalog
@@ -23,6 +25,7 @@ from iarnet.models.backup import (
     FinishInput,
     PauseInput,
     SavePartInput,
+    Snapshot,
 )
 from iarnet.models.backup_target import OpenTargetRequest
 from iarnet.monitoring.expected_events import ExpectEvents
@@ -63,7 +66,7 @@ class BackupActivities:
         backup = await build_backup(self._store, begin.request, run_id=run_id, actor=begin.actor, now=self._clock())
         instances = await load_data_instances(self._store, self._catalog, backup.app)
         plan = plan_backup(backup.id, instances, begin.request)
-        await self._store.backups.add(backup.model_copy(update={"planned_parts": len(plan.sources)}))
+        await self._store.backups.add(apply_plan(backup, plan, instances))
         return plan
 
     @activity.defn
@@ -73,8 +76,14 @@ class BackupActivities:
             await self._writer.open_target(await self._store.backups.get(backup_id))
 
     @activity.defn
+    async def save_dump(self, part: SavePartInput) -> bool:
+        """Store a dump. Return False if the volumes that it covers must be copied instead."""
+        async with auto_heartbeat(), self._locks.get(part.backup_id):
+            return await self._writer.save_dump(await self._store.backups.get(part.backup_id), part.source)
+
+    @activity.defn
     async def save_backup_part(self, part: SavePartInput) -> None:
-        """Store a dump or a volume."""
+        """Store a volume whose instances are stopped."""
         async with auto_heartbeat(), self._locks.get(part.backup_id):
             await self._writer.save_part(await self._store.backups.get(part.backup_id), part.source)
 
@@ -91,7 +100,7 @@ class BackupActivities:
         """Return the request that an application's schedule makes, or None if it has no enabled schedule."""
         for schedule in await self._store.backup_policies.list_schedules(app=app):
             if schedule.enabled:
-                return BackupRequest(app=app, target=schedule.target, stop=schedule.stop, cause="schedule")
+                return BackupRequest(app=app, target=schedule.target, cause="schedule")
         return None
 
     @activity.defn
@@ -115,6 +124,40 @@ class BackupActivities:
         async with auto_heartbeat():
             _, repository_id = await self._targets.open_for_writing(request.project, request.name)
             await self._store.backup_policies.set_repository_id(request.project, request.name, repository_id)
+
+
+class SnapshotActivities:
+    """Activities that save volumes at one point in time."""
+
+    def __init__(self, store: Store, snapshotter: Snapshotter) -> None:
+        self._store = store
+        self._snapshotter = snapshotter
+        # An attempt that has timed out may still run when the next one starts.
+        self._locks = InstanceLocks()
+
+    @activity.defn
+    async def prepare_snapshot(self, snapshot: Snapshot) -> Snapshot:
+        """Copy volumes into scratch volumes while their writers run."""
+        async with auto_heartbeat(), self._locks.get(snapshot.backup_id):
+            return await self._snapshotter.prepare(await self._store.backups.get(snapshot.backup_id), snapshot)
+
+    @activity.defn
+    async def complete_snapshot(self, snapshot: Snapshot) -> Snapshot:
+        """Copy the remaining changes while the writers are paused."""
+        async with auto_heartbeat(), self._locks.get(snapshot.backup_id):
+            return await self._snapshotter.complete(await self._store.backups.get(snapshot.backup_id), snapshot)
+
+    @activity.defn
+    async def upload_snapshot(self, snapshot: Snapshot) -> None:
+        """Store the volumes in the backup's target."""
+        async with auto_heartbeat(), self._locks.get(snapshot.backup_id):
+            await self._snapshotter.upload(await self._store.backups.get(snapshot.backup_id), snapshot)
+
+    @activity.defn
+    async def remove_snapshot(self, backup_id: str) -> None:
+        """Remove a backup's helpers and scratch volumes."""
+        async with auto_heartbeat(), self._locks.get(backup_id):
+            await self._snapshotter.remove(await self._store.backups.get(backup_id))
 
 
 class PauseActivities:

@@ -11,7 +11,8 @@ from iarnet.errors import Cancelled
 from iarnet.models.backup import BackupPlan, BackupRequest, BackupResult, BeginBackupInput
 from iarnet.models.change_lock import change_workflow_id
 from iarnet.models.deployment import DeploymentFailure
-from workflows.change.data_steps import DataSteps, capture_failure
+from workflows.change.backup_steps import BackupSteps
+from workflows.change.data_steps import DataSteps
 from workflows.runtime.actor import get_run_actor
 from workflows.runtime.cancellation import shield_from_cancel
 from workflows.runtime.interceptor import single_input_workflow_init
@@ -26,6 +27,7 @@ class BackupApp:
     @single_input_workflow_init
     def __init__(self, request: BackupRequest) -> None:
         self._steps = DataSteps(request.app)
+        self._groups = BackupSteps(self._steps)
 
     @workflow.run
     async def run(self, request: BackupRequest) -> BackupResult:
@@ -33,7 +35,7 @@ class BackupApp:
         require_workflow_id(change_workflow_id(request.app))
         set_search_attributes(app=request.app)
         plan = await shield_from_cancel(self._begin(request))
-        failure = await capture_failure(self._steps.save_parts(plan))
+        failure = await self._groups.save_groups(plan)
         return await shield_from_cancel(self._conclude(plan, failure))
 
     @workflow.query
@@ -48,12 +50,11 @@ class BackupApp:
         )
 
     async def _conclude(self, plan: BackupPlan, failure: DeploymentFailure | None) -> BackupResult:
-        not_resumed = await capture_failure(self._steps.resume())
         await self._steps.release_hold()
         # A complete backup stays usable even if its component does not start again.
         result = await self._steps.finish_backup(plan.id, failure)
         if failure and failure.code == Cancelled.__name__:
             raise asyncio.CancelledError
-        if problem := failure or not_resumed:
+        if problem := failure or self._groups.not_resumed:
             raise failure_to_application_error(problem)
         return result

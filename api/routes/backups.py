@@ -10,8 +10,9 @@ from api.deps import ContextDep, StarterDep
 from api.errors import error_responses
 from api.permissions import AccessDep, VisibleProjectsDep, authorize_resource, require
 from api.runs.starter import RunAccepted, WorkflowStarter
+from iarnet.data.backups.backup_plan import plan_backup
 from iarnet.data.backups.inventory import load_data_instances
-from iarnet.data.backups.plans import build_backup, check_restore, plan_backup
+from iarnet.data.backups.plans import build_backup, check_restore
 from iarnet.data.backups.restore_plan import plan_start
 from iarnet.data.resources.creation import build_resource, create_resource
 from iarnet.errors import (

@@ -19,6 +19,7 @@ _STATUS_STYLES = {
     "yellow": (
         "not released",
         "degraded",
+        "partial",
         "unhealthy",
         "cancelled",
         "rolled-back",

@@ -8,7 +8,7 @@ from pydantic import Field, StringConstraints
 from iarnet.errors import Conflict, NotFound
 from iarnet.models.activity_io import RestartInput
 from iarnet.models.backup_target import TargetName
-from iarnet.models.base import AppName, ComponentName, StrictBoolean, Timestamp, Value, WorkflowRequest
+from iarnet.models.base import AppName, ComponentName, Timestamp, Value, WorkflowRequest
 from iarnet.models.deployment import DeploymentFailure
 from iarnet.models.managed_resource import ResourceConfig
 from iarnet.models.workflow_io import ChangeRequest
@@ -21,7 +21,7 @@ RESTORE_WORKFLOW = "RestoreBackup"
 BACKUP_ID_PATTERN = r"^[0-9a-f]{12}$"
 BackupId = Annotated[str, StringConstraints(pattern=BACKUP_ID_PATTERN), Field(examples=["3f9c1a7be204"])]
 BackupCause = Literal["manual", "schedule", "upgrade", "restore"]
-BackupStatus = Literal["running", "succeeded", "failed", "corrupt", "deleting"]
+BackupStatus = Literal["running", "succeeded", "partial", "failed", "corrupt", "deleting"]
 RestoreStep = Literal["deploying", "verifying", "saving", "replacing", "starting", "reverting"]
 
 
@@ -39,13 +39,15 @@ class BackupPart(Value):
 
     Attributes:
         volume: The key of the volume; empty for a dump.
-        is_consistent: False if files changed while they were copied.
+        is_consistent: False if the files may not be those of one point in time.
+        frozen_s: How long the volume's writers were frozen for it.
         secret_versions: The versions of the component's secrets at that time.
     """
 
     component: ComponentName
     volume: str = ""
     is_consistent: bool = True
+    frozen_s: float = 0.0
     secret_versions: dict[str, str] = {}
     stream: StoredStream
 
@@ -63,10 +65,12 @@ class Backup(Value):
     Attributes:
         resource: Set if `app` is a managed resource.
         cause: Retention deletes only the backups with the cause `schedule`.
+        status: A `partial` backup lacks parts, or has an inconsistent one. What it has can be restored.
+        fallbacks: The servers whose files were copied because they or their dumps had failed.
         planned_parts: The number of parts without which it cannot succeed.
         node: The node that wrote it.
         repository_id: The ID of the restic repository; empty before anything was written.
-        failure: Why it failed, is corrupt, or could not be deleted yet.
+        failure: Why it failed, is partial or corrupt, or could not be deleted yet.
         verified_at: When it last passed a verification.
         run_id: The run of the workflow `change.APP`.
     """
@@ -80,6 +84,8 @@ class Backup(Value):
     status: BackupStatus = "running"
     parts: tuple[BackupPart, ...] = ()
     planned_parts: int = 0
+    fallbacks: tuple[ComponentName, ...] = ()
+    notes: tuple[str, ...] = ()
     size_bytes: int = Field(default=0, description="The size of all parts, before compression.")
     node: str = ""
     repository_id: str = ""
@@ -95,9 +101,23 @@ class Backup(Value):
         """The restic tag of its snapshots."""
         return f"backup={self.id}"
 
+    @property
+    def is_whole(self) -> bool:
+        """Whether it has all planned parts, and they are consistent."""
+        return len(self.parts) >= self.planned_parts and all(part.is_consistent for part in self.parts)
+
+    def with_parts(self, *added: BackupPart) -> "Backup":
+        """Return the backup with more parts. They replace those with the same paths."""
+        parts = tuple({part.stream.path: part for part in (*self.parts, *added)}.values())
+        return self.model_copy(update={"parts": parts, "size_bytes": sum(part.stream.size_bytes for part in parts)})
+
+    def with_note(self, note: str) -> "Backup":
+        """Return the backup with another note, unless it has that one."""
+        return self.model_copy(update={"notes": tuple(dict.fromkeys((*self.notes, note)))})
+
     def require_complete(self) -> None:
-        """Raise `Conflict` unless all of its parts were stored. A corrupt one may have been repaired since."""
-        if self.status not in ("succeeded", "corrupt"):
+        """Raise `Conflict` unless it has ended with parts to restore. A corrupt one may have been repaired since."""
+        if self.status not in ("succeeded", "partial", "corrupt"):
             hint = f"Choose another one from `iarnet backups ls {self.app}`."
             raise Conflict(f"Backup {self.id} has the status {self.status}.", where=self.id, hint=hint)
 
@@ -176,11 +196,6 @@ class BackupOptions(Value):
     components: tuple[ComponentName, ...] = Field(
         default=(), max_length=100, description="By default, all that have volumes."
     )
-    stop: StrictBoolean | None = Field(
-        default=None,
-        description="Whether to stop a component while its volumes are copied. By default, only resources, "
-        "databases, caches and queues are stopped. A component with a dump command is never stopped.",
-    )
 
 
 class BackupRequest(BackupOptions, WorkflowRequest):
@@ -225,20 +240,60 @@ class RestoreResult(Value):
 
 
 class PartSource(Value):
-    """The source of a part of a backup: a dump in `instance`, or with `volume`, that volume."""
+    """The source of a part of a backup: a dump in `instance`, which `covers` some volumes, or the `volume`."""
 
     component: ComponentName
     instance: str
     provider_id: str
     volume: str = ""
-    is_stopped: bool = False
+    covers: tuple[str, ...] = ()
+
+
+class SourceGroup(Value):
+    """The dumps and all volumes of instances that share volumes. It succeeds or fails independently of others."""
+
+    dumps: tuple[PartSource, ...]
+    volumes: tuple[PartSource, ...]
+
+    def list_uncovered(self, dumps: Iterable[PartSource]) -> tuple[PartSource, ...]:
+        """Return the volumes that must be copied in addition to some of the dumps."""
+        covered = {key for dump in dumps for key in dump.covers}
+        return tuple(each for each in self.volumes if each.volume not in covered)
+
+
+class Snapshot(Value):
+    """Volumes on one provider that are saved at one point in time, and how far that has got.
+
+    Attributes:
+        has_scratch: They have a copy in scratch volumes. Otherwise they are uploaded directly.
+        is_consistent: That copy is of one point in time.
+        to_stop: The writers to stop for the next step, because the provider cannot freeze them.
+    """
+
+    backup_id: BackupId
+    sources: tuple[PartSource, ...]
+    has_scratch: bool = False
+    is_consistent: bool = False
+    frozen_s: float = 0.0
+    to_stop: tuple[RestartInput, ...] = ()
+
+    @property
+    def provider_id(self) -> str:
+        """The provider of the volumes."""
+        return self.sources[0].provider_id
+
+    @property
+    def keys(self) -> list[str]:
+        """The keys of the volumes."""
+        return [each.volume for each in self.sources]
 
 
 class BackupPlan(Value):
-    """The parts of a backup, and the instances that are stopped for those with `is_stopped`."""
+    """The `groups` of a backup. The one before a restore has `sources` instead, for which `paused` are stopped."""
 
     id: BackupId
-    sources: tuple[PartSource, ...]
+    groups: tuple[SourceGroup, ...] = ()
+    sources: tuple[PartSource, ...] = ()
     paused: tuple[RestartInput, ...] = ()
 
 

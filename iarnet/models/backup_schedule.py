@@ -37,7 +37,6 @@ class ScheduleSettings(Value):
         description="The time of day in UTC from which the intervals are counted.",
     )
     target: TargetName = LOCAL_TARGET
-    stop: StrictBoolean | None = Field(default=None, description="As in a request for a backup.")
     retention: Retention = Retention()
 
     @property

@@ -120,10 +120,13 @@ class BackupCommands(Value):
         dump: Writes all data to stdout while the server runs.
         restore: Replaces all data of a running, healthy server with a dump from stdin. The server keeps its own
             password. After a failure, the data may be incomplete.
+        paths: The directories whose data the dump holds. Volumes that a component mounts elsewhere are copied too.
+            By default, the dump stands for all volumes.
     """
 
     dump: Command
     restore: Command
+    paths: tuple[ContainerPath, ...] = ()
 
 
 class ResourceType(Value):

@@ -20,10 +20,13 @@ class HelperVolume(Value):
 
     `path` is where the component mounts it. A cluster notes that on a claim that the helper creates, in order to
     recognize an image volume later. It may be empty for a declared volume, and for one that exists.
+
+    With `is_scratch`, the volume is always writable, and is created and deleted with the helper.
     """
 
     key: str
     path: str = ""
+    is_scratch: bool = False
 
 
 class VolumeHelper(Value):
@@ -78,6 +81,25 @@ class CopyResult(Value):
     checksum: VolumeChecksum
     sent_bytes: int = Field(ge=0)
     is_stable: bool
+
+
+class MirrorResult(Value):
+    """One pass of a copy within a helper.
+
+    Attributes:
+        is_stable: No file's size or change time changed during the pass.
+        is_idle: That also proves that nothing was written, so the copy is of one point in time.
+    """
+
+    is_stable: bool
+    is_idle: bool
+
+
+class VolumeScan(Value):
+    """A digest of the inodes, sizes and change times in volumes. With `is_idle`, any later write changes it."""
+
+    versions: str
+    is_idle: bool
 
 
 def is_volume_helper(instance: str) -> bool:

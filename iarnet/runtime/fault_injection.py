@@ -101,6 +101,7 @@ FAULT_POINTS = MappingProxyType(
         "alert.sent": "notification accepted by its receiver, but still queued",
         # Backing up and restoring.
         "backup.paused": "instances stopped for a backup or a restore, activity not completed",
+        "backup.frozen": "writers frozen for a backup, changes not copied",
         "backup.written": "snapshot stored, but not recorded in its backup",
         "backup.scratch-started": "scratch instance healthy, dump not loaded",
         "backup.replaced": "volume overwritten with the restored data, instances not started",

@@ -2,7 +2,7 @@
 
 from functools import partial
 
-from activities.backups import BackupActivities
+from activities.backups import BackupActivities, SnapshotActivities
 from activities.bindings import BindingActivities
 from activities.moves import MoveActivities
 from activities.open_runs import is_run_open
@@ -12,6 +12,7 @@ from activities.retention import BackupPurgeActivities
 from activities.startup.failure_logs import attach_failure_logs
 from iarnet.data.backups.janitor import BackupJanitor
 from iarnet.data.backups.restorer import Restorer
+from iarnet.data.backups.snapshots import Snapshotter
 from iarnet.data.backups.targets import BackupTargets
 from iarnet.data.backups.writer import BackupWriter
 from iarnet.data.resources.monitor import ResourceMonitor
@@ -51,7 +52,11 @@ def wire_data(node: NodeAdapters) -> Wiring:
     janitor = BackupJanitor(
         store=store, targets=targets, restorer=restorer, is_open=partial(is_run_open, node.client), clock=clock
     )
-    writer = BackupWriter(store, providers, helpers, targets, catalog, name)
+    writer = BackupWriter(store, providers, helpers, targets, catalog, name, secrets.redact)
+    snapshotter = Snapshotter(
+        store=store, providers=providers, helpers=helpers, writer=writer, catalog=catalog, owner=node.owner
+    )
+    snapshots = SnapshotActivities(store, snapshotter)
     backups = BackupActivities(store, providers, targets, writer, catalog, clock)
     restores = RestoreActivities(store, restorer, catalog, clock)
 
@@ -74,6 +79,8 @@ def wire_data(node: NodeAdapters) -> Wiring:
         ],
         node_local=[
             *moves.node_local,
+            *(backups.save_dump, snapshots.prepare_snapshot, snapshots.complete_snapshot),
+            *(snapshots.upload_snapshot, snapshots.remove_snapshot),
             *(backups.check_backup_target, backups.save_backup_part, backups.open_backup_target),
             BackupPurgeActivities(janitor, name).purge_backups,
             *(restores.stage_restore, restores.check_safety_backup, restores.remove_scratch),

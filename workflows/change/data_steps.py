@@ -58,14 +58,12 @@ class DataSteps:
         return await execute_on_node(self._queue, method, argument, summary=summary, options=options)
 
     async def save_parts(self, plan: BackupPlan) -> None:
-        """Store the parts of a backup. The plan's instances are paused for the last ones, and stay paused."""
-        for source in (each for each in plan.sources if not each.is_stopped):
-            await self._save_part(SavePartInput(backup_id=plan.id, source=source))
+        """Stop the instances of a safety backup, and store its volumes. The instances stay stopped."""
         if plan.paused:
             await self.execute(BackupActivities.check_backup_target, plan.id, "check the target")
             raise_if_cancelled()
             await self.pause(plan.paused)
-        for source in (each for each in plan.sources if each.is_stopped):
+        for source in plan.sources:
             await self._save_part(SavePartInput(backup_id=plan.id, source=source))
 
     async def finish_backup(self, id: str, failure: DeploymentFailure | None) -> BackupResult:
@@ -120,7 +118,7 @@ class DataSteps:
 
     async def _save_part(self, part: SavePartInput) -> None:
         raise_if_cancelled()
-        summary = f"{part.source.component}: save {part.source.volume or 'a dump'}"
+        summary = f"{part.source.component}: save {part.source.volume}"
         await self.execute(BackupActivities.save_backup_part, part, summary)
 
 

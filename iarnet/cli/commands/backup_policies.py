@@ -5,12 +5,12 @@ from typing import Annotated, Any
 import typer
 
 from iarnet.cli.arguments import YesOption, confirm_action, validate_app_name
-from iarnet.cli.commands.backups import NameArgument, StopOption, TargetOption, format_time
+from iarnet.cli.commands.backups import NameArgument, TargetOption, format_time
 from iarnet.cli.session import get_session
 
 _TargetArgument = Annotated[str, typer.Argument(metavar="TARGET", help="The target's name.", show_default=False)]
 _SCHEDULE_COLUMNS = ("name", "every", "next", "target", "keeps")
-_SCHEDULE_FIELDS = ("every_hours", "at", "target", "stop")
+_SCHEDULE_FIELDS = ("every_hours", "at", "target")
 _OPEN_TIMEOUT_S = 900.0
 
 
@@ -84,7 +84,6 @@ def set_schedule(
     every: Annotated[int | None, typer.Option(metavar="HOURS", help="Hours between backups; at first 24.")] = None,
     at: Annotated[str | None, typer.Option(metavar="HH:MM", help="The time of one backup, in UTC.")] = None,
     target: TargetOption = None,
-    stop: StopOption = None,
     keep_last: Annotated[int | None, typer.Option(metavar="N", help="Keep the newest backups.")] = None,
     keep_daily: Annotated[int | None, typer.Option(metavar="N", help="Keep one backup for each of N days.")] = None,
     keep_weekly: Annotated[int | None, typer.Option(metavar="N", help="Keep one for each of N weeks.")] = None,
@@ -98,7 +97,7 @@ def set_schedule(
     session = get_session(ctx)
     existing = session.client.get("backup-schedules", app=validate_app_name(name))["schedules"]
     current: dict[str, Any] = existing[0] if existing else {}
-    given = _drop_unset({"every_hours": every, "at": at, "target": target, "stop": stop})
+    given = _drop_unset({"every_hours": every, "at": at, "target": target})
     kept = _drop_unset({"last": keep_last, "daily": keep_daily, "weekly": keep_weekly, "monthly": keep_monthly})
     body = {field: current[field] for field in _SCHEDULE_FIELDS if field in current} | given
     body |= {"enabled": not off, "retention": current.get("retention", {}) | kept}

@@ -1,6 +1,7 @@
 """The `backups` commands."""
 
 import time
+from contextlib import suppress
 from typing import Annotated, Any
 
 import typer
@@ -9,20 +10,12 @@ from iarnet.cli.arguments import YesOption, confirm_action, validate_app_name, v
 from iarnet.cli.output import colorize_status
 from iarnet.cli.progress import wait_for_run
 from iarnet.cli.session import CliSession, get_session
-from iarnet.errors import Cancelled, ConfirmationRequired, NotFound, error_from_details
+from iarnet.errors import Cancelled, ConfirmationRequired, IarnetError, NotFound, error_from_details
 
 NameArgument = Annotated[
     str, typer.Argument(metavar="NAME", help="An application or a resource.", show_default=False)
 ]
 TargetOption = Annotated[str | None, typer.Option("--target", metavar="TARGET", help="Where to store the backups.")]
-StopOption = Annotated[
-    bool | None,
-    typer.Option(
-        "--stop/--no-stop",
-        help="Stop a component while its volumes are copied. By default, only resources and databases are stopped.",
-        show_default=False,
-    ),
-]
 _IdArgument = Annotated[str, typer.Argument(metavar="BACKUP", help="Its ID.", show_default=False)]
 _ComponentsOption = Annotated[
     list[str] | None, typer.Option("--component", metavar="COMPONENT", help="Only this component. Repeatable.")
@@ -60,6 +53,8 @@ def show_backup(ctx: typer.Context, backup: _IdArgument) -> None:
     session.output.print_table(_COLUMNS, [_row(found)])
     if found["failure"]:
         session.output.print_text(f"{found['failure']['message']} {found['failure']['hint']}", style="red")
+    for note in found["notes"]:
+        session.output.print_text(note, style="yellow")
     for part in found["parts"]:
         stream, subject = part["stream"], part["volume"] or f"dump of {part['component']}"
         session.output.print_text(f"{subject}: /{stream['path']} in the restic snapshot {stream['snapshot']}")
@@ -76,19 +71,23 @@ def create_backup(
     name: NameArgument,
     target: TargetOption = None,
     components: _ComponentsOption = None,
-    stop: StopOption = None,
 ) -> None:
     """Back up an application or a resource now."""
     session = get_session(ctx)
-    body = {"app": validate_app_name(name), "target": target, "components": _validate(components), "stop": stop}
+    body = {"app": validate_app_name(name), "target": target, "components": _validate(components)}
     started = session.client.post("backups", body=body)
-    _wait(session, started, f"Backing up {name}")
+    try:
+        _wait(session, started, f"Backing up {name}")
+    except IarnetError:
+        with suppress(IarnetError):
+            if session.client.get("backups", started["id"])["status"] == "partial":
+                session.output.print_note(f"What was saved is kept as the partial backup {started['id']}.")
+        raise
     backup = session.client.get("backups", started["id"])
     size = _format_size(backup["size_bytes"])
     session.output.print_result(backup, f"Backed up {name} to {backup['target']} as {backup['id']} ({size}).")
-    for part in (each for each in backup["parts"] if not each["is_consistent"]):
-        warning = f"warning: files in {part['volume']} changed during the copy. Stop its writers, or pass --stop."
-        session.output.print_note(warning, style="yellow")
+    for note in backup["notes"]:
+        session.output.print_note(f"warning: {note}", style="yellow")
 
 
 def verify_backup(ctx: typer.Context, backup: _IdArgument) -> None:

@@ -4,15 +4,11 @@ from collections.abc import Collection, Sequence
 from datetime import datetime
 
 from iarnet.data.backups.fence import describe_incomplete
-from iarnet.data.backups.inventory import DataInstance, list_users
 from iarnet.errors import Conflict, InvalidComponent, InvalidInput
 from iarnet.models.access import Resource
 from iarnet.models.backup import (
     Backup,
-    BackupOptions,
-    BackupPlan,
     BackupRequest,
-    PartSource,
     ResourceOrigin,
     RestoreRequest,
     backup_not_found_error,
@@ -55,35 +51,6 @@ async def build_backup(store: Store, request: BackupRequest, *, run_id: str, act
     )
 
 
-def plan_backup(id: str, instances: Sequence[DataInstance], options: BackupOptions) -> BackupPlan:
-    """Return one dump per component that has a dump command, and one archive per volume of the others.
-
-    Raises:
-        InvalidComponent: A requested component has no volumes.
-        Conflict: The application has no volume, or a volume exists on several providers.
-    """
-    holders = [each for each in instances if each.keys]
-    if not holders:
-        hint = f"Only volumes are backed up. See `iarnet volumes ls {options.app}`."
-        raise Conflict(f"{options.app} has no volume.", where=options.app, hint=hint)
-    _require_components(options.components, {each.spec.component for each in holders}, options.app)
-    sources: list[PartSource] = []
-    covered: dict[str, str] = {}
-    for each in (each for each in holders if each.spec.component in (options.components or [each.spec.component])):
-        instance = each.instance
-        source = PartSource(component=instance.component, instance=instance.name, provider_id=instance.provider_id)
-        keys = [key for key in each.keys if key not in covered]
-        for key in each.keys:
-            if covered.setdefault(key, instance.provider_id) != instance.provider_id:
-                hint = "Keep the component on one provider, or leave it out with --component."
-                raise Conflict(f"Volume {key} exists on several providers.", where=key, hint=hint)
-        is_stopped = each.is_server if options.stop is None else options.stop
-        archives = [source.model_copy(update={"volume": key, "is_stopped": is_stopped}) for key in keys]
-        sources += [source] if each.commands and each.is_running else archives
-    stopped = {(each.provider_id, each.volume) for each in sources if each.is_stopped}
-    return BackupPlan(id=id, sources=tuple(sources), paused=list_users(instances, stopped))
-
-
 async def check_restore(store: Store, request: RestoreRequest) -> Backup:
     """Return the backup of a request, after the checks that need no instance.
 
@@ -96,7 +63,7 @@ async def check_restore(store: Store, request: RestoreRequest) -> Backup:
     if await store.projects.find_project(Resource(kind="app", name=request.app)) != backup.project:
         raise backup_not_found_error(request.backup_id)
     backup.require_complete()
-    _require_components(request.components, {part.component for part in backup.parts}, f"Backup {backup.id}")
+    require_components(request.components, {part.component for part in backup.parts}, f"Backup {backup.id}")
     if request.safety_backup and request.safety_backup not in (LOCAL_TARGET, NO_TARGET):
         await store.backup_policies.get_target(backup.project, request.safety_backup)
     resource = await store.resources.find(request.app)
@@ -127,7 +94,8 @@ async def _require_complete_data(store: Store, app: str) -> None:
             raise Conflict(message, where=app, hint=f"See `iarnet backups ls {app}`, and wait or restore it.")
 
 
-def _require_components(requested: Sequence[str], available: Collection[str], owner: str) -> None:
+def require_components(requested: Sequence[str], available: Collection[str], owner: str) -> None:
+    """Raise `InvalidComponent` unless all requested components are available. `owner` is its subject."""
     if unknown := [name for name in requested if name not in available]:
         hint = f"Choose among {', '.join(sorted(available))}."
         raise InvalidComponent(f"{owner} has no data of a component {unknown[0]}.", where="components", hint=hint)

@@ -4,9 +4,9 @@ from contextlib import suppress
 from datetime import datetime
 
 from iarnet.data.backups.fence import describe_incomplete, list_incomplete
-from iarnet.errors import BackupCorrupt, BackupError, NotFound, StaleEpoch
+from iarnet.errors import BackupCorrupt, BackupError, Cancelled, NotFound, StaleEpoch
 from iarnet.models.app import AppEvent
-from iarnet.models.backup import Backup, Restore
+from iarnet.models.backup import Backup, BackupStatus, Restore
 from iarnet.models.deployment import DeploymentFailure
 from iarnet.store.base import Store
 
@@ -24,7 +24,8 @@ async def finish_backup(store: Store, id: str, failure: DeploymentFailure | None
         return backup
     if not failure and len(backup.parts) < backup.planned_parts:
         failure = _SKIPPED_STEP
-    result = {"status": "failed" if failure else "succeeded", "failure": failure, "finished_at": now}
+    failure = failure or _describe_inconsistency(backup)
+    result = {"status": _judge_backup(backup, failure), "failure": failure, "finished_at": now}
     backup = await store.backups.update(id, lambda b: b.model_copy(update=result) if b.status == "running" else b)
     await _add_event(store, backup, "backup", now)
     return backup
@@ -45,7 +46,9 @@ async def finish_restore(store: Store, id: str, failure: DeploymentFailure | Non
         if failure and failure.code == BackupCorrupt.__name__ and restore.step == "verifying":
             return backup.model_copy(update={"status": "corrupt", "failure": failure})
         if not failure and checked >= {part.component for part in backup.parts}:
-            return backup.model_copy(update={"status": "succeeded", "failure": None, "verified_at": now})
+            is_repaired = backup.status == "corrupt"
+            repaired = {"status": "succeeded" if backup.is_whole else "partial", "failure": None}
+            return backup.model_copy(update={"verified_at": now, **(repaired if is_repaired else {})})
         return backup
 
     await store.backups.update(restore.backup_id, judge)
@@ -56,6 +59,24 @@ async def finish_restore(store: Store, id: str, failure: DeploymentFailure | Non
     )
     await _add_event(store, restore, "verification" if restore.verify_only else "restore", now)
     return restore
+
+
+def _describe_inconsistency(backup: Backup) -> DeploymentFailure | None:
+    if not (volumes := [part.volume for part in backup.parts if not part.is_consistent]):
+        return None
+    return DeploymentFailure(
+        code=BackupError.__name__,
+        message=f"The copy of {', '.join(volumes)} may be inconsistent, because not all writers stayed paused.",
+        hint="Check that the provider has space for a second copy, and that no program outside IARNet writes there.",
+    )
+
+
+def _judge_backup(backup: Backup, failure: DeploymentFailure | None) -> BackupStatus:
+    if not failure:
+        return "succeeded"
+    # A restore or an upgrade relies on having all of the earlier data.
+    is_usable = backup.parts and backup.cause not in ("restore", "upgrade") and failure.code != Cancelled.__name__
+    return "partial" if is_usable else "failed"
 
 
 async def _settle_volumes(store: Store, restore: Restore) -> None:
@@ -78,5 +99,7 @@ async def _add_event(store: Store, record: Backup | Restore, noun: str, now: dat
     message = f"{subject} {record.status}" + (f": {record.failure.message}" if record.failure else "")
     if isinstance(record, Restore) and record.failure and record.incomplete_volumes:
         message += f" {record.failure.hint}"
+    if isinstance(record, Backup) and record.notes:
+        message = " ".join((f"{message.removesuffix('.')}.", *record.notes))
     kind = f"{noun}.{record.status}"
     await store.events.add(AppEvent(time=now, app=record.app, kind=kind, actor=record.actor, message=message))

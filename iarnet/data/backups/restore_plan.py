@@ -98,7 +98,7 @@ def plan_safety_backup(id: str, holders: Sequence[DataInstance], volumes: Sequen
         if not (instance := next((each for each in users if each.provider_id == volume.provider_id), None)):
             raise Conflict(f"The last revision does not mount {volume.key}.", where=volume.key, hint="Deploy it.")
         place = {"instance": instance.name, "provider_id": instance.provider_id}
-        sources.append(PartSource(component=instance.component, volume=volume.key, is_stopped=True, **place))
+        sources.append(PartSource(component=instance.component, volume=volume.key, **place))
     paused = list_users(holders, {(volume.provider_id, volume.key) for volume in volumes})
     return BackupPlan(id=id, sources=tuple(sources), paused=paused)
 

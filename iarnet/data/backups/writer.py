@@ -1,7 +1,7 @@
 """Writing the parts of a backup to its target."""
 
-from collections.abc import AsyncGenerator
-from contextlib import AsyncExitStack, aclosing
+from collections.abc import AsyncGenerator, AsyncIterable, Callable
+from contextlib import aclosing
 
 from iarnet.data.backups.dumps import stream_dump
 from iarnet.data.backups.inventory import DataInstance, load_data_instances
@@ -9,8 +9,7 @@ from iarnet.data.backups.restic import ResticRepository
 from iarnet.data.backups.targets import BackupTargets
 from iarnet.data.resources.catalog import ResourceCatalog
 from iarnet.data.volumes.lifecycle import VolumeHelpers
-from iarnet.data.volumes.mounts import MountedVolumes
-from iarnet.errors import BackupError, Conflict
+from iarnet.errors import BackupError, Conflict, IarnetError, ProviderUnavailable
 from iarnet.models.backup import Backup, BackupPart, PartSource
 from iarnet.models.change_lock import change_workflow_id
 from iarnet.models.volume_helper import HelperVolume, VolumeHelper
@@ -31,6 +30,7 @@ class BackupWriter:
         targets: BackupTargets,
         catalog: ResourceCatalog,
         node: str,
+        redact: Callable[[str], str],
     ) -> None:
         self._store = store
         self._providers = providers
@@ -38,6 +38,7 @@ class BackupWriter:
         self._targets = targets
         self._catalog = catalog
         self._node = node
+        self._redact = redact
 
     async def open_target(self, backup: Backup) -> ResticRepository:
         """Open a backup's repository, and record it before anything is written there."""
@@ -49,37 +50,69 @@ class BackupWriter:
         await self._store.backups.update(backup.id, lambda stored: stored.model_copy(update=place))
         return repository
 
-    async def save_part(self, backup: Backup, source: PartSource) -> None:
-        """Store a part and add it to the backup, unless it is there.
+    async def save_dump(self, backup: Backup, source: PartSource) -> bool:
+        """Store a dump and add it to the backup. Return False if it failed, so that its volumes must be copied.
 
         Raises:
-            Conflict: The instance is gone, or a volume changed although its instances were stopped.
+            IarnetError: The target or the provider failed, or the dump for an upgrade, which has no use for files.
+        """
+        if source.component in backup.fallbacks or _has_part(backup, source):
+            return _has_part(backup, source)
+        holder = await find_data_instance(self._store, self._catalog, backup.app, source.instance)
+        repository = await self.open_target(backup)
+        errors: list[IarnetError] = []
+        try:
+            async with aclosing(self._dump(holder, errors)) as data:
+                part = await write_part(repository, backup, source, holder, data)
+        except IarnetError as error:
+            if not errors or isinstance(error, ProviderUnavailable) or backup.cause == "upgrade":
+                raise
+            reason = self._redact(" ".join(error.log[-2:]) or error.message)
+            await self._store.backups.update(backup.id, lambda stored: _add_fallback(stored, source, reason))
+            return False
+        await self._store.backups.update(backup.id, lambda stored: stored.with_parts(part))
+        return True
+
+    async def save_part(self, backup: Backup, source: PartSource) -> None:
+        """Store a volume whose instances are stopped and add it to the backup, unless it is there.
+
+        Raises:
+            Conflict: The instance is gone, or the volume changed.
             IarnetError: The data could not be read or stored.
         """
-        if any((part.component, part.volume) == (source.component, source.volume) for part in backup.parts):
+        if _has_part(backup, source):
             return
         holder = await find_data_instance(self._store, self._catalog, backup.app, source.instance)
         repository = await self.open_target(backup)
-        changed: list[str] = []
-        async with AsyncExitStack() as stack:
-            if source.volume:
-                mounted = await stack.enter_async_context(self._helpers.open(_build_helper(backup, source)))
-                path, data = f"{source.volume.replace('/', '.')}.tar", _export(mounted, source, changed)
-            else:
-                assert holder.commands, "the lock keeps the instance as it was planned"
-                runner = require_exec(self._providers.get(source.provider_id))
-                path, data = f"{source.component}.dump", stream_dump(runner, holder.spec, holder.commands.dump)
-            async with aclosing(data):
-                stream = await repository.write(f"{backup.app}.{path}", data, [backup.tag, f"app={backup.app}"])
-        fault_injection.crash_if_fault_armed("backup.written")
-        part = BackupPart(
-            component=source.component,
-            volume=source.volume,
-            is_consistent=not changed,
-            secret_versions=holder.spec.secret_versions,
-            stream=stream,
-        )
-        await self._store.backups.update(backup.id, lambda stored: _add_part(stored, part))
+        async with (
+            self._helpers.open(_build_helper(backup, source)) as mounted,
+            aclosing(mounted.export_archive(source.volume, allow_changes=False)) as data,
+        ):
+            part = await write_part(repository, backup, source, holder, data)
+        await self._store.backups.update(backup.id, lambda stored: stored.with_parts(part))
+
+    async def _dump(self, holder: DataInstance, errors: list[IarnetError]) -> AsyncGenerator[bytes, None]:
+        """Stream a dump. Its error is also appended to `errors`, which tells it from one of the target."""
+        assert holder.commands, "the lock keeps the instance as it was planned"
+        runner = require_exec(self._providers.get(holder.instance.provider_id))
+        try:
+            async with aclosing(stream_dump(runner, holder.spec, holder.commands.dump)) as chunks:
+                async for chunk in chunks:
+                    yield chunk
+        except IarnetError as error:
+            errors.append(error)
+            raise
+
+
+async def write_part(
+    repository: ResticRepository, backup: Backup, source: PartSource, holder: DataInstance, data: AsyncIterable[bytes]
+) -> BackupPart:
+    """Store the data of a part, without adding it to its backup. Raises as `ResticRepository.write`."""
+    path = f"{source.volume.replace('/', '.')}.tar" if source.volume else f"{source.component}.dump"
+    stream = await repository.write(f"{backup.app}.{path}", data, [backup.tag, f"app={backup.app}"])
+    fault_injection.crash_if_fault_armed("backup.written")
+    versions = holder.spec.secret_versions
+    return BackupPart(component=source.component, volume=source.volume, secret_versions=versions, stream=stream)
 
 
 async def find_data_instance(store: Store, catalog: ResourceCatalog, app: str, name: str) -> DataInstance:
@@ -101,21 +134,15 @@ def _build_helper(backup: Backup, source: PartSource) -> VolumeHelper:
     )
 
 
-async def _export(mounted: MountedVolumes, source: PartSource, changed: list[str]) -> AsyncGenerator[bytes, None]:
-    """Stream a volume. If it is in use and its files change meanwhile, append its key to `changed`."""
-    has_started = False
-    try:
-        async with aclosing(mounted.export_archive(source.volume, allow_changes=False)) as chunks:
-            async for chunk in chunks:
-                has_started = True
-                yield chunk
-    except Conflict:
-        # Before the first chunk, a conflict means that the helper does not run.
-        if source.is_stopped or not has_started:
-            raise
-        changed.append(source.volume)
+def _has_part(backup: Backup, source: PartSource) -> bool:
+    return any((part.component, part.volume) == (source.component, source.volume) for part in backup.parts)
 
 
-def _add_part(backup: Backup, part: BackupPart) -> Backup:
-    parts = (*(each for each in backup.parts if each.stream.path != part.stream.path), part)
-    return backup.model_copy(update={"parts": parts, "size_bytes": sum(each.stream.size_bytes for each in parts)})
+def _add_fallback(backup: Backup, dump: PartSource, reason: str) -> Backup:
+    """Plan the volumes that a dump covers in its place."""
+    if dump.component in backup.fallbacks:
+        return backup
+    note = f"The dump of {dump.component} failed, so the backup has only what it had written to its volumes: {reason}"
+    planned = backup.planned_parts - 1 + len(dump.covers)
+    update = {"fallbacks": (*backup.fallbacks, dump.component), "planned_parts": planned}
+    return backup.with_note(note).model_copy(update=update)

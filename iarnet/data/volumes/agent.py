@@ -8,6 +8,8 @@ may drop the unread output of a process that has exited. A truncated stream is t
 
 A copy transfers only the changed blocks. The target's `index` goes to the source's `load`, and the source's `send`
 goes to the target's `receive`. Every pass reads all data, because file times miss writes through a memory mapping.
+
+A *mirror* is such a copy between the roots of one helper. It skips a file if `_find_cutoff_ns` shows that to be safe.
 """
 
 import ctypes
@@ -23,6 +25,7 @@ import struct
 import subprocess
 import sys
 import threading
+import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing, suppress
 from itertools import groupby
@@ -45,6 +48,16 @@ _ATTRIBUTE_PREFIXES = ("user.", "system.posix_acl_")
 _KINDS = {stat.S_IFDIR: "directory", stat.S_IFREG: "file", stat.S_IFLNK: "symlink", stat.S_IFIFO: "fifo"}
 # What a running program causes by removing or replacing a file during a pass.
 _RACES = (errno.ENOENT, errno.ENOTDIR, errno.ELOOP, errno.EINVAL, errno.ENODATA, errno.ESTALE)
+# These update a file's change time at the first write to a mapped page after that page was flushed.
+_TRACKING_FILE_SYSTEMS = ("ext4", "xfs", "btrfs")
+# Far longer than the granularity of file times, and than one write call, which sets them when it begins.
+_SETTLING_NS = 10 * 10**9
+_MAX_RESERVED_BYTES = 1 << 30
+_INDEX_SCHEMA = """
+PRAGMA journal_mode = OFF; PRAGMA synchronous = OFF;
+CREATE TABLE IF NOT EXISTS segments (path BLOB, start INTEGER, digests BLOB, PRIMARY KEY (path, start));
+CREATE TABLE IF NOT EXISTS files (path BLOB PRIMARY KEY, version TEXT, pass INTEGER) WITHOUT ROWID;
+"""
 _TAR = ("tar", "--numeric-owner", "--acls", "--xattrs", "--xattrs-include=user.*", "--file=-")
 
 Entry = dict[str, Any]
@@ -112,7 +125,7 @@ class Checksum:
 
     def add_entry(self, entry: Entry) -> None:
         """Add the next entry of the walk."""
-        fields = {key: value for key, value in entry.items() if key not in ("names", "version")}
+        fields = {key: value for key, value in entry.items() if key not in ("names", "version", "ctime_ns")}
         self._hash.update(json.dumps(fields | {"mtime_ns": entry["mtime_ns"] // 10**9}, sort_keys=True).encode())
         self._files += entry["kind"] == "file"
         self._size_bytes += entry.get("size", 0)
@@ -137,9 +150,7 @@ class Agent:
 
     def measure(self) -> dict[str, Any]:
         """Return the bytes that the files occupy, and the least that is free for any root."""
-        used = 0
-        for entry, descriptor in walk_roots(self._roots):
-            used += os.fstat(descriptor).st_blocks * 512 if entry["kind"] == "file" else 0
+        used = _measure_files(self._roots)
         return {"used_bytes": used, "free_bytes": min(shutil.disk_usage(root).free for root in self._roots)}
 
     def checksum(self) -> dict[str, Any]:
@@ -171,10 +182,7 @@ class Agent:
         """Store the target's index for the next `send`."""
         partial = self._state / f"index.{os.getpid()}"
         with closing(sqlite3.connect(partial)) as index:
-            index.executescript(
-                "PRAGMA journal_mode = OFF; PRAGMA synchronous = OFF;"
-                "CREATE TABLE segments (path BLOB, start INTEGER, digests BLOB, PRIMARY KEY (path, start))"
-            )
+            index.executescript(_INDEX_SCHEMA)
             rows = ((os.fsencode(h["path"]), h["offset"], data) for h, data in self._channel.receive_messages())
             index.executemany("INSERT INTO segments VALUES (?, ?, ?)", rows)
             index.commit()
@@ -196,10 +204,7 @@ class Agent:
                         self._channel.send_message(entry)
         finally:
             path.unlink()
-        versions_now = hashlib.sha256()
-        for entry, _ in walk_roots(self._roots):
-            versions_now.update(entry["version"].encode())
-        is_stable = versions.digest() == versions_now.digest()
+        is_stable = versions.hexdigest() == _scan_versions(self._roots)[0]
         return {"checksum": checksum.summarize(), "sent_bytes": sent_bytes, "is_stable": is_stable}
 
     def receive(self) -> dict[str, Any]:
@@ -212,8 +217,28 @@ class Agent:
                 else:
                     writer.write_data(header["offset"], payload)
             writer.finish()
-            self._flush()
+            _flush(self._roots)
         return {}
+
+    def mirror(self) -> dict[str, Any]:
+        """Make the second half of the roots equal to the first, which is in use. Return a `MirrorResult`."""
+        return self._mirror(_find_cutoff_ns(self._roots[: len(self._roots) // 2]))
+
+    def finish_mirror(self) -> dict[str, Any]:
+        """Run a pass of `mirror` that does not wait for the disk, because the writers are paused."""
+        return self._mirror(cutoff_ns=0)
+
+    def require_mirror(self) -> dict[str, Any]:
+        """Refuse unless the last pass was complete. A mirror is not flushed, so it does not survive a reboot."""
+        if not self._locate_mirror_index().exists():
+            raise RefusalError("the scratch copy was interrupted")
+        return {}
+
+    def scan(self) -> dict[str, Any]:
+        """Return the fields of `VolumeScan`."""
+        cutoff_ns = _find_cutoff_ns(self._roots)
+        versions, changed_ns = _scan_versions(self._roots)
+        return {"versions": versions, "is_idle": changed_ns < cutoff_ns}
 
     def export(self) -> dict[str, Any]:
         """Write the first root as a POSIX tar archive. The result tells whether no file changed meanwhile."""
@@ -228,33 +253,45 @@ class Agent:
     def extract(self) -> dict[str, Any]:
         """Replace the content of the first root with a tar archive."""
         with self._lock_for_writing():
-            for name in os.listdir(self._roots[0]):
-                _remove(f"{self._roots[0]}/{name}")
+            _clear_directory(self._roots[0])
             options = ("--extract", "--same-owner", "--same-permissions", "--ignore-zeros")
             with suppress(BrokenPipeError), self._start_tar(options, stdin=subprocess.PIPE) as tar:
                 assert tar.stdin
                 while data := self._channel.read(MAX_FRAME_BYTES):
                     tar.stdin.write(data)
             self._check_tar(tar, allowed=(0,))
-            self._flush()
+            _flush(self._roots)
         return {}
 
+    def _mirror(self, cutoff_ns: int) -> dict[str, Any]:
+        sources, targets = self._roots[: len(self._roots) // 2], self._roots[len(self._roots) // 2 :]
+        complete, partial = self._locate_mirror_index(), self._state / "mirror.partial"
+        with self._lock_for_writing():
+            if complete.exists():
+                complete.replace(partial)
+            else:
+                partial.unlink(missing_ok=True)
+                for target in targets:
+                    _clear_directory(target)
+                _require_space(sources, targets)
+            with closing(sqlite3.connect(partial)) as index:
+                copied = _MirrorPass(index, _TreeWriter(targets), cutoff_ns).copy(sources)
+            partial.replace(complete)
+        versions, changed_ns = _scan_versions(sources)
+        return {"is_stable": copied == versions, "is_idle": copied == versions and changed_ns < cutoff_ns}
+
+    def _locate_mirror_index(self) -> Path:
+        return self._state / f"mirror.{Path('/proc/sys/kernel/random/boot_id').read_text().strip()}"
+
     def _send_file(self, index: sqlite3.Connection, entry: Entry, descriptor: int, checksum: Checksum) -> int:
-        path, size, sent_bytes = os.fsencode(entry["path"]), entry["size"], 0
-        rows = index.execute("SELECT start FROM segments WHERE path = ? AND start < ?", (path, size))
-        known = {start for (start,) in rows}
-        self._channel.send_message(entry | {"is_known": -1 in known})
-        for offset in sorted({*_list_segments(descriptor, size), *known} - {-1}):
-            data = _read_segment(descriptor, offset, size)
-            digests = _hash_blocks(data)
+        path, sent_bytes = os.fsencode(entry["path"]), 0
+        known = index.execute("SELECT 1 FROM segments WHERE path = ? AND start = -1", (path,)).fetchone()
+        self._channel.send_message(entry | {"is_known": bool(known)})
+        for offset, digests, changes in _compare_segments(index, entry, descriptor):
             checksum.add_segment(offset, digests)
-            row = index.execute(
-                "SELECT digests FROM segments WHERE path = ? AND start = ?", (path, offset)
-            ).fetchone()
-            for start, end in _list_changed_ranges(digests, row[0] if row else _ZERO_SEGMENT_DIGESTS):
-                if changed := data[start:end]:
-                    self._channel.send_message({"offset": offset + start}, changed)
-                    sent_bytes += len(changed)
+            for position, data in changes:
+                self._channel.send_message({"offset": position}, data)
+                sent_bytes += len(data)
         return sent_bytes
 
     def _lock_for_writing(self, *, may_be_sealed: bool = False) -> "closing[Any]":
@@ -264,13 +301,6 @@ class Agent:
         if not may_be_sealed and (self._state / "sealed").exists():
             raise RefusalError("the copy is complete and must not change")
         return closing(lock)
-
-    def _flush(self) -> None:
-        for root in self._roots:
-            descriptor = os.open(root, os.O_RDONLY)
-            if ctypes.CDLL(None, use_errno=True).syncfs(descriptor):
-                raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
-            os.close(descriptor)
 
     def _start_tar(self, options: Sequence[str], **streams: Any) -> "subprocess.Popen[bytes]":
         members = ["."] if "--create" in options else []
@@ -360,6 +390,47 @@ class _TreeWriter:
         return self._roots[int(number)] + slash + rest
 
 
+class _MirrorPass:
+    """One pass of a mirror. `index` describes the target's files as the previous pass has left them."""
+
+    def __init__(self, index: sqlite3.Connection, writer: _TreeWriter, cutoff_ns: int) -> None:
+        index.executescript(_INDEX_SCHEMA)
+        self._index = index
+        self._writer = writer
+        self._cutoff_ns = cutoff_ns
+        (self._number,) = index.execute("SELECT coalesce(max(pass), 0) + 1 FROM files").fetchone()
+
+    def copy(self, roots: Sequence[str]) -> str:
+        """Copy what has changed. Return the digest of the versions that were read."""
+        versions = hashlib.sha256()
+        for entry, descriptor in walk_roots(roots):
+            versions.update(entry["version"].encode())
+            if entry["kind"] == "file":
+                self._copy_file(entry, descriptor)
+            else:
+                self._writer.add_entry(entry)
+        self._writer.finish()
+        self._index.execute("DELETE FROM files WHERE pass < ?", (self._number,))
+        self._index.commit()
+        return versions.hexdigest()
+
+    def _copy_file(self, entry: Entry, descriptor: int) -> None:
+        path, execute = os.fsencode(entry["path"]), self._index.execute
+        row = execute("SELECT version FROM files WHERE path = ?", (path,)).fetchone()
+        is_unchanged = row == (entry["version"],)
+        # A version is recorded only if any later write is certain to change it.
+        version = entry["version"] if is_unchanged or entry["ctime_ns"] < self._cutoff_ns else ""
+        execute("REPLACE INTO files VALUES (?, ?, ?)", (path, version, self._number))
+        if is_unchanged:
+            return
+        execute("DELETE FROM segments WHERE path = ? AND start >= ?", (path, entry["size"] if row else 0))
+        self._writer.add_entry(entry | {"is_known": bool(row)})
+        for offset, digests, changes in _compare_segments(self._index, entry, descriptor):
+            for position, data in changes:
+                self._writer.write_data(position, data)
+            execute("REPLACE INTO segments VALUES (?, ?, ?)", (path, offset, digests))
+
+
 def walk_roots(roots: Sequence[str]) -> Iterator[tuple[Entry, int]]:
     """Yield all entries, parents first and sorted by name, each file with a descriptor that is open until the next.
 
@@ -394,6 +465,70 @@ def walk_roots(roots: Sequence[str]) -> Iterator[tuple[Entry, int]]:
                 os.close(descriptor)
 
 
+def _scan_versions(roots: Sequence[str]) -> tuple[str, int]:
+    """Return a digest of the versions of all entries, and the latest of their change times in nanoseconds."""
+    versions, changed_ns = hashlib.sha256(), 0
+    for entry, _ in walk_roots(roots):
+        versions.update(entry["version"].encode())
+        changed_ns = max(changed_ns, entry["ctime_ns"])
+    return versions.hexdigest(), changed_ns
+
+
+def _find_cutoff_ns(roots: Sequence[str]) -> int:
+    """Return a time such that a file with an earlier change time gets a new one at its next write, or else 0.
+
+    Writes to a mapped page that is already dirty change no time, so all pages are flushed first (see mmap(2)).
+    """
+    mounts = (line.split() for line in Path("/proc/self/mounts").read_text(errors="replace").splitlines())
+    types = {fields[1]: fields[2] for fields in mounts}
+    if not all(types.get(root) in _TRACKING_FILE_SYSTEMS for root in roots):
+        return 0
+    cutoff_ns = time.time_ns() - _SETTLING_NS
+    _flush(roots)
+    return cutoff_ns
+
+
+def _flush(roots: Sequence[str]) -> None:
+    for root in roots:
+        descriptor = os.open(root, os.O_RDONLY)
+        if ctypes.CDLL(None, use_errno=True).syncfs(descriptor):
+            raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
+        os.close(descriptor)
+
+
+def _measure_files(roots: Sequence[str]) -> int:
+    return sum(os.fstat(file).st_blocks * 512 for entry, file in walk_roots(roots) if entry["kind"] == "file")
+
+
+def _require_space(sources: Sequence[str], targets: Sequence[str]) -> None:
+    needed: dict[int, int] = {}
+    for source, target in zip(sources, targets, strict=True):
+        device = os.stat(target).st_dev
+        needed[device] = needed.get(device, 0) + _measure_files([source])
+        _require_free_bytes(target, needed[device])
+
+
+def _require_free_bytes(directory: str, size: int) -> None:
+    """Raise ENOSPC unless a reserve would remain, because applications may write to the same disk."""
+    usage = shutil.disk_usage(directory)
+    if size + min(usage.total // 20, _MAX_RESERVED_BYTES) > usage.free:
+        raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
+
+
+def _compare_segments(
+    index: sqlite3.Connection, entry: Entry, descriptor: int
+) -> Iterator[tuple[int, bytes, list[tuple[int, bytes]]]]:
+    """Yield each segment's offset and digests, with the offset and data of each range that differs from the index."""
+    path, size = os.fsencode(entry["path"]), entry["size"]
+    known = index.execute("SELECT start FROM segments WHERE path = ? AND start >= 0 AND start < ?", (path, size))
+    for offset in sorted({*_list_segments(descriptor, size), *(start for (start,) in known)}):
+        data = _read_segment(descriptor, offset, size)
+        digests = _hash_blocks(data)
+        row = index.execute("SELECT digests FROM segments WHERE path = ? AND start = ?", (path, offset)).fetchone()
+        ranges = _list_changed_ranges(digests, row[0] if row else _ZERO_SEGMENT_DIGESTS)
+        yield offset, digests, [(offset + start, data[start:end]) for start, end in ranges if start < len(data)]
+
+
 def _list_children(location: str, path: str, names: Sequence[str]) -> Iterator[tuple[str, str]]:
     return ((f"{location}/{name}", f"{path}/{name}") for name in names)
 
@@ -409,6 +544,7 @@ def _describe(location: str, path: str, status: os.stat_result, links: dict[tupl
         "mode": stat.S_IMODE(status.st_mode),
         "owner": (status.st_uid, status.st_gid),
         "mtime_ns": status.st_mtime_ns,
+        "ctime_ns": status.st_ctime_ns,
         "attributes": {
             name: os.getxattr(location, name, follow_symlinks=False).hex() for name in _list_attributes(location)
         },
@@ -496,6 +632,11 @@ def _apply_metadata(path: str, entry: Entry) -> None:
             os.setxattr(path, name, bytes.fromhex(value))
         os.chmod(path, entry["mode"])
     os.utime(path, ns=(entry["mtime_ns"], entry["mtime_ns"]), follow_symlinks=False)
+
+
+def _clear_directory(path: str) -> None:
+    for name in os.listdir(path):
+        _remove(f"{path}/{name}")
 
 
 def _remove(path: str) -> None:

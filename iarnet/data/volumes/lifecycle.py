@@ -59,7 +59,7 @@ class VolumeHelpers:
         try:
             yield await self.start(helper)
         finally:
-            await asyncio.shield(self._try_remove(helper))
+            await asyncio.shield(self.try_remove(helper))
 
     async def start(self, helper: VolumeHelper) -> MountedVolumes:
         """Record and start a helper. One of an earlier attempt is replaced, which ends the commands in it.
@@ -100,10 +100,12 @@ class VolumeHelpers:
         return MountedVolumes(helper, runner, [volume.key for volume in helper.volumes])
 
     async def remove(self, helper: VolumeHelper) -> None:
-        """Remove a helper if it exists, and then its record. Its volumes stay."""
+        """Remove a helper if it exists, its scratch volumes, and then its record. Other volumes stay."""
         provider = self._providers.get(helper.provider_id)
         epoch, is_changing = await self._read_epoch(helper.app)
         await provider.remove(helper.name, epoch)
+        if scratch := {volume.key for volume in helper.volumes if volume.is_scratch}:
+            await self.delete_volumes(helper.app, helper.provider_id, scratch)
         if not is_changing:
             await self.release_provider(helper.app, helper.provider_id, epoch)
         await self._store.volume_helpers.delete(helper.name)
@@ -138,7 +140,7 @@ class VolumeHelpers:
             own = await self.list_own_providers(node)
             for helper in helpers:
                 if helper.provider_id in own and not await is_open(helper.workflow_id, helper.run_id):
-                    await self._try_remove(helper)
+                    await self.try_remove(helper)
         return bool(helpers)
 
     async def list_own_providers(self, node: str) -> set[str]:
@@ -155,7 +157,8 @@ class VolumeHelpers:
         await provider.remove(helper.name, epoch)
         await provider.wait_ready(spec, "started", await provider.deploy(spec))
 
-    async def _try_remove(self, helper: VolumeHelper) -> None:
+    async def try_remove(self, helper: VolumeHelper) -> None:
+        """Remove a helper, or else leave it to `remove_abandoned`."""
         try:
             await self.remove(helper)
         except IarnetError as error:
@@ -172,7 +175,7 @@ class VolumeHelpers:
     async def _require_volumes(self, provider: Provider, helper: VolumeHelper) -> None:
         """Refuse a missing volume, because the provider would create an empty one in its place."""
         existing = await self.list_volume_keys(helper.app, helper.provider_id)
-        if missing := [volume.key for volume in helper.volumes if volume.key not in existing]:
+        if missing := [volume.key for volume in helper.volumes if not (volume.is_scratch or volume.key in existing)]:
             raise NotFound(
                 f"Provider {provider.info.id} has no volume {helper.app}/{missing[0]}.",
                 where=provider.info.id,
@@ -185,6 +188,7 @@ def build_helper_spec(
 ) -> InstanceSpec:
     """Return the spec of a helper: root with only the capabilities for files, and if possible no network."""
     options = provider.info.capabilities.container_options
+    writable = {volume.key for volume in helper.volumes if helper.writable or volume.is_scratch}
     return InstanceSpec(
         name=helper.name,
         app=helper.app,
@@ -198,7 +202,7 @@ def build_helper_spec(
         entrypoint=("sleep",),
         command=("infinity",),
         volumes=tuple(
-            Volume(name=f"volume-{number}", key=key, path=path, read_only=not helper.writable)
+            Volume(name=f"volume-{number}", key=key, path=path, read_only=key not in writable)
             for number, (key, path) in enumerate(helper.mount_paths.items())
         ),
         resources=_RESOURCES.model_copy(update={"storage_bytes": helper.storage_bytes}),

@@ -10,7 +10,14 @@ from dataclasses import dataclass
 
 from iarnet.data.volumes.agent_calls import AgentCall
 from iarnet.errors import Conflict
-from iarnet.models.volume_helper import CopyResult, VolumeChecksum, VolumeHelper, VolumeSpace
+from iarnet.models.volume_helper import (
+    CopyResult,
+    MirrorResult,
+    VolumeChecksum,
+    VolumeHelper,
+    VolumeScan,
+    VolumeSpace,
+)
 from iarnet.providers.base import Exec
 
 AGENT_PATH = "/opt/iarnet-agent.py"
@@ -51,6 +58,23 @@ class MountedVolumes:
         To keep the old content until the new one is complete, import into another volume and `copy_verified` it.
         """
         await self.select(key).prepare_call("extract").run(chunks)
+
+    async def mirror(self, *, is_final: bool = False) -> MirrorResult:
+        """Make the second half of the volumes equal to the first, writing only what changed since the last call.
+
+        With `is_final`, the pass is as short as possible, and never reports the volumes as idle.
+        """
+        await (call := self.prepare_call("finish_mirror" if is_final else "mirror")).run()
+        return call.parse_result(MirrorResult)
+
+    async def require_mirror(self) -> None:
+        """Raise `ProviderRefused` if the last `mirror` failed, or the helper's machine has restarted since."""
+        await self.prepare_call("require_mirror").run()
+
+    async def scan(self) -> VolumeScan:
+        """Return the state of all files, without reading their content."""
+        await (call := self.prepare_call("scan")).run()
+        return call.parse_result(VolumeScan)
 
     async def measure(self) -> VolumeSpace:
         """Return the used and the free space."""

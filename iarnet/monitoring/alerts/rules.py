@@ -32,7 +32,13 @@ BUILTIN_RULES = (
     _build_rule(
         "backup-failed",
         "critical",
-        _after("backup.failed", "backup.missed", until=("backup.succeeded",), expires_after_s=30 * _DAY_S),
+        _after(
+            "backup.failed",
+            "backup.partial",
+            "backup.missed",
+            until=("backup.succeeded",),
+            expires_after_s=30 * _DAY_S,
+        ),
         "See `iarnet backups ls`.",
     ),
     _build_rule(

@@ -86,7 +86,7 @@ def list_leftovers(node: NodeProcess, app: str) -> list[str]:
         filters = {"label": [f"iarnet.owner={node.owner}", f"iarnet.app={app}"]}
         names = [each["Names"][0] for each in engine.containers(all=True, filters=filters)]
         names += [each["Name"] for each in engine.volumes(filters)["Volumes"] or ()]
-    return [name for name in names if "helper" in name or "restore-" in name]
+    return [name for name in names if "helper" in name or "restore-" in name or "backup-" in name]
 
 
 def test_postgres_is_restored_in_place_under_a_new_name_and_after_its_deletion(running: NodeProcess) -> None:
@@ -234,9 +234,11 @@ def test_backup_and_restore_continue_after_crashes(running: NodeProcess, reposit
 
     deploy_notes(running, repositories, "journal", "database")
     run_script(running, "journal", "echo first > /data/note")
-    backup = crash_during("backups", {"app": "journal"}, "backup.paused", "backup.written")
+    backup = crash_during("backups", {"app": "journal"}, "helper.started", "backup.written")
     run_script(running, "journal", "echo second > /data/note; touch /data/later")
-    crash_during(f"backups/{backup}/restore", {"replace": True}, "backup.scratch-started", "backup.replaced")
+    crash_during(
+        f"backups/{backup}/restore", {"replace": True}, "backup.scratch-started", "backup.paused", "backup.replaced"
+    )
     assert run_script(running, "journal", "ls /data; cat /data/note") == "note\nfirst"
     assert not list_leftovers(running, "journal")
 

@@ -204,9 +204,9 @@ def test_interrupted_backup_and_rotation_leave_nothing_broken(node: NodeProcess,
     require_restic()
     client = worker("client", volumes="{data: /data}", stop_grace_period="0s")
     node.ok("deploy", application(repositories / "diary", client).url)
-    run_script("echo entry > /data/page")
-    lose_temporal_at("backup.paused", "backups", {"app": "diary", "stop": True})
-    until(lambda: "entry" in run_script("cat /data/page"), "the stopped instance runs again", 120)
+    run_script("echo entry > /data/page; (while sleep 1; do touch /data/page; done) > /dev/null 2>&1 &")
+    lose_temporal_at("backup.frozen", "backups", {"app": "diary"})
+    until(lambda: "entry" in run_script("cat /data/page"), "the frozen instance runs again", 120)
 
     wait_for_deployment(node, "diary")
     node.ok("resources", "create", "redis", "pages")

@@ -3,7 +3,7 @@
 import asyncio
 import json
 from collections.abc import AsyncIterator
-from contextlib import aclosing
+from contextlib import aclosing, closing
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from functools import partial
@@ -236,3 +236,39 @@ async def test_image_that_a_cluster_lacks_names_the_setting(kube: KubernetesClus
             await helpers.start(helper)
         assert "volumes.helper_image" in raised.value.hint
         assert await harness.provider.list_instances(harness.owner, harness.app) == []
+
+
+async def test_mirror_follows_every_kind_of_change(site: Site, volumes: MountedVolumes) -> None:
+    changes = (
+        "pass",
+        "os.truncate('private/data', 5 << 20); os.remove('empty'); os.mkdir('empty'); os.rename('sparse', 'moved')",
+        "os.truncate('second-name', 9 << 20); os.rmdir('empty'); open('empty', 'w').write('back')",
+        "os.remove('private/data'); open('private/data', 'w').write('unlinked'); os.rename('moved', 'sparse')",
+    )
+    async with site.helpers.open(site.describe_helper(SOURCE, TARGET, writable=True)) as pair:
+        for number, change in enumerate(changes):
+            await run_python(pair, SOURCE, change)
+            assert (await pair.mirror(is_final=number % 2 == 1)).is_stable
+            source, target = [json.loads(await run_python(pair, key, _DESCRIBE_TREE)) for key in pair.keys]
+            assert source == target
+
+
+async def test_mirror_finds_a_write_to_a_page_that_was_already_dirty(site: Site, volumes: MountedVolumes) -> None:
+    program = (
+        "import mmap, sys; file = open(sys.argv[1], 'r+b'); pages = mmap.mmap(file.fileno(), 0)\n"
+        "for line in sys.stdin: pages[:3] = line[:3].encode(); print(flush=True)"
+    )
+    async with site.helpers.open(site.describe_helper(SOURCE, TARGET, writable=True)) as pair:
+        command = ["python3", "-c", program, f"{pair.helper.mount_paths[SOURCE]}/private/data"]
+        with closing(await pair.runner.execute(pair.helper.name, command, stdin=True)) as writer:
+            await writer.write(b"old\n")
+            await writer.read()
+            # The file is old enough to be skipped before the kernel writes the page back by itself, after 30 s.
+            async with asyncio.timeout(120):
+                while not (await pair.mirror()).is_idle:  # noqa: ASYNC110 - the condition is a file's age
+                    await asyncio.sleep(2)
+            for text in ("new", "end"):
+                await writer.write(f"{text}\n".encode())
+                await writer.read()
+                await pair.mirror(is_final=True)
+                assert text in await run_python(pair, TARGET, "print(open('private/data', 'rb').read(3))")

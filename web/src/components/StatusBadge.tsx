@@ -46,6 +46,7 @@ const TONES = {
   expired: "warning",
   ejected: "warning",
   corrupt: "danger",
+  partial: "warning",
   copying: "progress",
   unbinding: "progress",
   cordoned: "warning",

@@ -19,6 +19,7 @@ binding:
     MONGODB_URI: &url "mongodb://app:{{password}}@{{host}}:{{port}}/{{database}}?authSource=admin"
     MONGO_URL: *url
 backup:
+  paths: [/data/db, /data/configdb]
   # The first script defines how a tool logs in without a password in its arguments. It then runs the second one.
   dump:
     - sh

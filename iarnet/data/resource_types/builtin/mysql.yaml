@@ -26,6 +26,7 @@ binding:
     MYSQL_PASSWORD: "{{password}}"
     MYSQL_DATABASE: "{{database}}"
 backup:
+  paths: [/var/lib/mysql]
   # The first script selects the programs and the account, in MySQL and in MariaDB. It then runs the second one.
   dump:
     - sh

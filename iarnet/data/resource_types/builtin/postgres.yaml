@@ -34,6 +34,7 @@ binding:
     PGPASSWORD: "{{password}}"
     PGDATABASE: "{{database}}"
 backup:
+  paths: [/var/lib/postgresql/data]
   dump:
     - sh
     - -ec

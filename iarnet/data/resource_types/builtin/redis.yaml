@@ -21,6 +21,7 @@ binding:
     REDIS_PORT: "{{port}}"
     REDIS_PASSWORD: "{{password}}"
 backup:
+  paths: [/data]
   dump:
     - sh
     - -ec

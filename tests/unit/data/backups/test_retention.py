@@ -37,6 +37,16 @@ def test_bad_backups_never_push_out_a_good_one() -> None:
     assert list_kept(backups, ONLY_LAST) == [0, 1, 2, 3, 4, 7, 8]
 
 
+def test_partial_backups_and_fallbacks_displace_no_better_one() -> None:
+    backups = [
+        *build_series(2, 24, status="partial"),
+        *build_series(2, 24, 2, fallbacks=("db",)),
+        *build_series(2, 24, 4),
+        *build_series(1, 24, 6, status="partial"),
+    ]
+    assert list_kept(backups, ONLY_LAST) == [0, 2, 4]
+
+
 def test_keeps_other_causes_and_the_newest_in_each_repository() -> None:
     backups = [
         *build_series(2, 24),

@@ -62,6 +62,7 @@ export const en = {
     expired: "Expired",
     ejected: "Ejected",
     corrupt: "Corrupt",
+    partial: "Partial",
     copying: "Copying",
     unbinding: "Unbinding",
     cordoned: "Cordoned",

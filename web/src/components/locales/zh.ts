@@ -65,6 +65,7 @@ export const zh: Translation<typeof en> = {
     expired: "已过期",
     ejected: "已熔断",
     corrupt: "已损坏",
+    partial: "不完整",
     copying: "复制中",
     unbinding: "解绑中",
     cordoned: "已封锁",

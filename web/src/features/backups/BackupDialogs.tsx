@@ -9,7 +9,7 @@ import { NameChoice } from "@/features/scheduling/MemberChoice";
 import { option, repeat } from "@/features/tasks/commands";
 import { isValidName } from "@/features/tasks/form";
 import { formatDateTime } from "@/lib/format";
-import { formatStopOption, SafetyBackupField, StopField, TargetField } from "./BackupFields";
+import { SafetyBackupField, TargetField } from "./BackupFields";
 import { useT } from "./locales";
 import { type Backup, schedulesQuery, selectBackup } from "./queries";
 
@@ -24,10 +24,9 @@ export function BackUpDialog(props: { app?: string; onClose: () => void }) {
   const track = useTrackRun();
   const [app, setApp] = useState(props.app ?? "");
   const [chosen, setChosen] = useState<string>();
-  const [stop, setStop] = useState<boolean | null>(null);
   const scheduled = useQuery(schedulesQuery).data?.find((each) => each.app === app)?.target;
   async function backUp() {
-    const { run } = await unwrap(api.POST("/api/v1/backups", { body: { app, target: chosen, stop } }));
+    const { run } = await unwrap(api.POST("/api/v1/backups", { body: { app, target: chosen } }));
     track({ run, pending: t("create.pending", { name: app }), done: t("create.done", { name: app }) });
   }
   return (
@@ -38,7 +37,7 @@ export function BackUpDialog(props: { app?: string; onClose: () => void }) {
       description={t("create.effect")}
       confirmLabel={t("create.submit")}
       disabled={!app}
-      cli={["backups", "create", app || "NAME", ...option("--target", chosen), formatStopOption(stop)]}
+      cli={["backups", "create", app || "NAME", ...option("--target", chosen)]}
       onConfirm={backUp}
     >
       {!props.app && (
@@ -52,7 +51,6 @@ export function BackUpDialog(props: { app?: string; onClose: () => void }) {
         />
       )}
       <TargetField app={app} value={chosen ?? scheduled ?? "local"} onChange={setChosen} />
-      <StopField value={stop} onChange={setStop} />
     </ConfirmDialog>
   );
 }
@@ -152,7 +150,7 @@ export function DeleteBackupDialog({ backup, onClose }: BackupDialogProps) {
       title={t("delete.title", { id: backup.id })}
       description={t("origin", { name: backup.app, time: formatDateTime(backup.created_at) })}
       confirmLabel={t("delete.label")}
-      confirmText={backup.status === "succeeded" ? backup.app : undefined}
+      confirmText={["succeeded", "partial"].includes(backup.status) ? backup.app : undefined}
       cli={["backups", "rm", backup.id, isRecordOnly && "--record-only"]}
       onConfirm={() => api.DELETE("/api/v1/backups/{backup_id}", { params })}
     >

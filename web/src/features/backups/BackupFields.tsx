@@ -47,22 +47,3 @@ export function TargetField({ app, value, onChange }: TargetFieldProps) {
     </Field>
   );
 }
-
-/** Ask whether components stop while their volumes are copied. Null leaves that to their kind. */
-export function StopField({ value, onChange }: { value: boolean | null; onChange: (value: boolean | null) => void }) {
-  const t = useT();
-  return (
-    <Field label={t("stop.label")} hint={t("stop.hint")}>
-      <Select value={String(value)} onChange={(event) => onChange(JSON.parse(event.target.value))}>
-        <option value="null">{t("stop.automatic")}</option>
-        <option value="true">{t("stop.always")}</option>
-        <option value="false">{t("stop.never")}</option>
-      </Select>
-    </Field>
-  );
-}
-
-/** Return the command-line option for the value of a `StopField`. */
-export function formatStopOption(stop: boolean | null): string | false {
-  return stop !== null && (stop ? "--stop" : "--no-stop");
-}

@@ -34,6 +34,11 @@ export function BackupPanel({ backup, actions, onClose }: { backup: Backup; acti
       onClose={onClose}
     >
       {backup.failure && <Problem error={backup.failure} />}
+      {backup.notes.map((note) => (
+        <p key={note} className="text-[13px] wrap-anywhere text-warning">
+          {note}
+        </p>
+      ))}
       <DescriptionList className="text-[13px]" items={items} />
       {backup.parts.length > 0 && (
         <PanelSection title={t("parts")}>

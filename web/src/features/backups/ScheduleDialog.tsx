@@ -3,7 +3,7 @@ import { api } from "@/api/client";
 import { Checkbox, ConfirmDialog, Field, Input, toast } from "@/components";
 import { DataOwnerField } from "@/features/resources/ResourceFields";
 import { FieldSet } from "@/features/tasks/FormFields";
-import { formatStopOption, StopField, TargetField } from "./BackupFields";
+import { TargetField } from "./BackupFields";
 import { useT } from "./locales";
 import type { Schedule } from "./queries";
 
@@ -28,10 +28,10 @@ export function ScheduleDialog({ schedule, all, onClose }: ScheduleDialogProps) 
     value: form[key],
     onChange: (event: { target: { value: string } }) => change({ [key]: event.target.value }),
   });
-  const { enabled, hours, at, target, stop } = form;
+  const { enabled, hours, at, target } = form;
   async function save() {
     const retention = Object.fromEntries(RETENTION_RULES.map((rule) => [rule, Number(form[rule])]));
-    const body = { enabled, every_hours: Number(hours), at, target, stop, retention };
+    const body = { enabled, every_hours: Number(hours), at, target, retention };
     await api.PUT("/api/v1/backup-schedules/{app}", { params: { path: { app } }, body });
     toast.success(t("schedules.saved", { name: app }));
   }
@@ -46,7 +46,6 @@ export function ScheduleDialog({ schedule, all, onClose }: ScheduleDialogProps) 
       cli={[
         ...["backups", "schedule", app || "NAME", "--every", hours, "--at", at, "--target", target],
         ...RETENTION_RULES.flatMap((rule) => [`--keep-${rule}`, form[rule]]),
-        formatStopOption(stop),
         !enabled && "--off",
       ]}
       onConfirm={save}
@@ -72,7 +71,6 @@ export function ScheduleDialog({ schedule, all, onClose }: ScheduleDialogProps) 
         </Field>
       </div>
       <TargetField app={app} value={target} onChange={(name) => change({ target: name })} />
-      <StopField value={stop} onChange={(value) => change({ stop: value })} />
       <FieldSet label={t("schedules.retention")} hint={t("schedules.retentionHint")}>
         <div className="grid grid-cols-2 gap-4 sm:grid-cols-4">
           {RETENTION_RULES.map((rule) => (
@@ -93,7 +91,6 @@ function buildForm(schedule: Schedule | undefined) {
     hours: String(schedule?.every_hours ?? 24),
     at: schedule?.at ?? "02:00",
     target: schedule?.target ?? "local",
-    stop: schedule?.stop ?? null,
     last: String(last),
     daily: String(daily),
     weekly: String(weekly),

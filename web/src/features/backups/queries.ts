@@ -44,7 +44,7 @@ export function selectTarget({ project, name }: Target) {
   return { params: { path: { target: name }, query: { project } }, headers: IN_ALL_PROJECTS };
 }
 
-/** Return whether all parts of a backup were stored. A corrupt one may have been repaired since. */
+/** Return whether a backup has ended with parts to restore. A corrupt one may have been repaired since. */
 export function isComplete({ status }: Backup): boolean {
-  return status === "succeeded" || status === "corrupt";
+  return status === "succeeded" || status === "partial" || status === "corrupt";
 }

@@ -31,13 +31,6 @@ export const en = {
     upgrade: "Before an upgrade",
     restore: "Before a restore",
   },
-  stop: {
-    label: "Stop components for the copy",
-    hint: "A component that has a dump command is never stopped.",
-    automatic: "Only databases, caches, queues and other servers",
-    always: "Always",
-    never: "Never",
-  },
   steps: {
     deploying: "Planning the start and preparing the images…",
     verifying: "Verifying the backup…",

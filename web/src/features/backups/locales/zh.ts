@@ -34,13 +34,6 @@ export const zh: Translation<typeof en> = {
     upgrade: "升级前",
     restore: "恢复前",
   },
-  stop: {
-    label: "复制时停止组件",
-    hint: "有转储命令的组件不会被停止。",
-    automatic: "仅数据库、缓存、队列等服务器",
-    always: "总是",
-    never: "从不",
-  },
   steps: {
     deploying: "正在规划启动并准备镜像…",
     verifying: "正在验证备份…",

@@ -1,0 +1,69 @@
+"""What a backup consists of. Pure."""
+
+from collections.abc import Sequence
+from pathlib import PurePosixPath
+
+from iarnet.data.backups.inventory import DataInstance
+from iarnet.data.backups.plans import require_components
+from iarnet.errors import Conflict
+from iarnet.models.backup import Backup, BackupOptions, BackupPlan, PartSource, SourceGroup
+from iarnet.models.volume import build_volume_key
+
+
+def plan_backup(id: str, instances: Sequence[DataInstance], options: BackupOptions) -> BackupPlan:
+    """Return the dumps and the volumes to save. Instances that share a volume are in one group.
+
+    Raises:
+        InvalidComponent: A requested component has no volumes.
+        Conflict: There is no volume, or one exists on several providers.
+    """
+    holders = [each for each in instances if each.keys]
+    if not holders:
+        hint = f"Only volumes are backed up. See `iarnet volumes ls {options.app}`."
+        raise Conflict(f"{options.app} has no volume.", where=options.app, hint=hint)
+    require_components(options.components, {each.spec.component for each in holders}, options.app)
+    groups: list[list[DataInstance]] = []
+    for holder in (each for each in holders if each.spec.component in (options.components or [each.spec.component])):
+        sharing = [group for group in groups if any({*each.keys} & {*holder.keys} for each in group)]
+        groups = [group for group in groups if group not in sharing]
+        groups.append([*(each for group in sharing for each in group), holder])
+    return BackupPlan(id=id, groups=tuple(map(_plan_group, groups)))
+
+
+def apply_plan(backup: Backup, plan: BackupPlan, instances: Sequence[DataInstance]) -> Backup:
+    """Return a new backup with the number of its parts, and with the servers whose files may be damaged."""
+    planned = sum(len(group.dumps) + len(group.list_uncovered(group.dumps)) for group in plan.groups)
+    copied = {each.instance for group in plan.groups for each in group.list_uncovered(group.dumps)}
+    copied -= {each.instance for group in plan.groups for each in group.dumps}
+    failed = sorted({h.spec.component for h in instances if h.is_server and h.has_failed and h.spec.name in copied})
+    notes = tuple(f"{component} had failed, so its files may be damaged." for component in failed)
+    return backup.model_copy(update={"planned_parts": planned, "fallbacks": tuple(failed), "notes": notes})
+
+
+def _plan_group(holders: Sequence[DataInstance]) -> SourceGroup:
+    dumps: list[PartSource] = []
+    volumes: dict[str, PartSource] = {}
+    for holder in holders:
+        instance = holder.instance
+        source = PartSource(component=instance.component, instance=instance.name, provider_id=instance.provider_id)
+        if holder.commands and holder.is_running:
+            dumps.append(source.model_copy(update={"covers": _list_covered(holder, holder.commands.paths)}))
+        for key in holder.keys:
+            if volumes.setdefault(key, source.model_copy(update={"volume": key})).provider_id != source.provider_id:
+                hint = "Keep the component on one provider, or leave it out with --component."
+                raise Conflict(f"Volume {key} exists on several providers.", where=key, hint=hint)
+    return SourceGroup(dumps=tuple(dumps), volumes=tuple(volumes.values()))
+
+
+def _list_covered(holder: DataInstance, data_paths: Sequence[str]) -> tuple[str, ...]:
+    """Return the volumes that need no copy besides the dump: those of the image, of its data, and single files."""
+
+    def holds_data(path: PurePosixPath) -> bool:
+        return any(path.is_relative_to(each) or PurePosixPath(each).is_relative_to(path) for each in data_paths)
+
+    unrelated = {
+        build_volume_key(holder.spec.component, volume)
+        for volume in holder.spec.volumes
+        if data_paths and volume.seed != "file" and not holds_data(PurePosixPath(volume.path))
+    }
+    return tuple(key for key in holder.keys if key not in unrelated)

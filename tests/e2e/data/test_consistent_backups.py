@@ -1,0 +1,261 @@
+"""Backups of data that is being written. What they hold is read with restic and checked outside the node."""
+
+import json
+import shlex
+import sqlite3
+import subprocess
+from collections.abc import Iterator
+from contextlib import closing
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+import docker
+import pytest
+
+from iarnet.models.volume_helper import HELPER_IMAGE
+from iarnet.providers.docker.names import DockerNames
+from tests.e2e.data.test_backups import deploy_notes, list_backups, list_leftovers, run_script, start_and_crash
+from tests.support.data.backups import require_restic
+from tests.support.node.harness import NodeProcess, run_node, until
+from tests.support.node.kubernetes_node import list_objects, run_cluster_node
+from tests.support.node.repository import repository
+from tests.support.providers.kubernetes_cluster import KubernetesCluster
+
+pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
+
+# Each transaction changes pages all over its file. It commits in `delete` first, and then in `wal`.
+WRITER = """
+import os, random, signal, sqlite3, time
+signal.signal(signal.SIGTERM, lambda *_: os._exit(0))
+def connect(mode):
+    db = sqlite3.connect(f"/{mode}/store", isolation_level=None, timeout=60)
+    db.executescript(f'''
+        PRAGMA journal_mode = {mode}; PRAGMA synchronous = OFF; BEGIN IMMEDIATE;
+        CREATE TABLE IF NOT EXISTS t (id INTEGER PRIMARY KEY, k UNIQUE, n, v);
+        WITH RECURSIVE s(i) AS (SELECT 0 UNION ALL SELECT i + 1 FROM s WHERE i < 4999)
+        INSERT OR IGNORE INTO t SELECT i, random(), 0, zeroblob(1000) FROM s; COMMIT''')
+    return db
+while True:
+    try:
+        databases = [connect("delete"), connect("wal")]
+        break
+    except sqlite3.OperationalError:
+        time.sleep(0.1)
+while not time.sleep(0.03):
+    for db in databases:
+        ids = tuple(random.sample(range(5000), 20))
+        db.execute(f"UPDATE t SET k = random(), n = n + 1 WHERE id IN {ids}")
+    open("/tmp/up", "w").close()
+"""
+DATABASES = """
+services:
+  db:
+    image: postgres:15
+    environment: {POSTGRES_PASSWORD: example}
+    volumes: ["db:/var/lib/postgresql/data", "exports:/exports"]
+  cache:
+    image: redis:7
+    command: redis-server --appendonly yes --requirepass example
+    volumes: ["cache:/data"]
+volumes: {db: {}, cache: {}, exports: {}}
+"""
+# `first` is never behind `second`, and at most one line ahead.
+APPENDER = "while :; do echo >> {0}/first; echo >> {0}/second; usleep 5000; done"
+
+
+@pytest.fixture(scope="module")
+def running(tmp_path_factory: pytest.TempPathFactory, docker_url: str) -> Iterator[NodeProcess]:
+    require_restic()
+    faults = tmp_path_factory.mktemp("faults")
+    with run_node(tmp_path_factory.mktemp("node"), docker_url, IARNET_FAULTS=str(faults)) as node:
+        assert node.owner, "it is cached now, for the times when the node is down"
+        yield node
+
+
+@pytest.fixture(scope="module")
+def lite(running: NodeProcess, tmp_path_factory: pytest.TempPathFactory) -> str:
+    deploy_writers(running, tmp_path_factory.mktemp("repositories"), "web", "worker")
+    return "lite"
+
+
+def deploy_writers(node: NodeProcess, directory: Path, *components: str) -> None:
+    service = {
+        "image": HELPER_IMAGE,
+        "command": ["python3", "-c", WRITER],
+        "volumes": ["delete:/delete", "wal:/wal"],
+        "healthcheck": {"test": ["CMD", "test", "-e", "/tmp/up"], "start_period": "120s"},
+    }
+    compose = {"services": dict.fromkeys(components, service), "volumes": {"delete": {}, "wal": {}}}
+    node.ok("deploy", repository(directory / "lite", compose_DOT_yaml=json.dumps(compose)).url, "--name", "lite")
+
+
+def make_backup(node: NodeProcess, app: str) -> dict[str, Any]:
+    id = node.api("POST", "/api/v1/backups", {"app": app}).raise_for_status().json()["id"]
+    ended = until(lambda: [b for b in list_backups(node, app) if b["id"] == id and b["finished_at"]], "it ends", 300)
+    return dict(ended[0])
+
+
+def extract(node: NodeProcess, backup: dict[str, Any], directory: Path) -> Path:
+    """Extract each volume of a backup into a subdirectory with its name."""
+    key = node.api("POST", "/api/v1/backup-targets/local/key").json()["key"]
+    for part in backup["parts"]:
+        (target := directory / backup["id"] / Path(part["volume"]).name).mkdir(parents=True)
+        restic = ["restic", "--no-cache", "--no-lock", f"--repo={node.data / 'backups' / 'default'}", "dump"]
+        restic += [part["stream"]["snapshot"], f"/{part['stream']['path']}"]
+        archive = subprocess.check_output(restic, env=node.environment | {"RESTIC_PASSWORD": key}, timeout=120)
+        subprocess.run(["tar", "-x"], input=archive, cwd=target, timeout=60, check=True)
+    return directory / backup["id"]
+
+
+def count_transactions(node: NodeProcess, backup: dict[str, Any], directory: Path) -> int:
+    """Check both databases in a backup of `WRITER`, and return the number of their transactions."""
+    assert (backup["status"], backup["notes"]) == ("succeeded", []), backup
+    extracted, counts = extract(node, backup, directory), []
+    for mode in ("delete", "wal"):
+        with closing(sqlite3.connect(extracted / mode / "store")) as db:
+            assert db.execute("PRAGMA journal_mode").fetchall() == [(mode,)]
+            assert db.execute("PRAGMA integrity_check").fetchall() == [("ok",)]
+            count, torn = divmod(db.execute("SELECT sum(n) FROM t").fetchone()[0], 20)
+        assert not torn
+        counts.append(count)
+    assert 0 <= counts[0] - counts[1] <= 2, "the volumes are of one instant"
+    return int(counts[1])
+
+
+def list_frozen(node: NodeProcess) -> list[str]:
+    with docker.APIClient(base_url=node.docker_url, version="auto", timeout=60) as engine:
+        found = engine.containers(filters={"label": f"iarnet.owner={node.owner}", "status": "paused"})
+    return sorted(each["Labels"]["iarnet.app"] for each in found)
+
+
+def list_events(node: NodeProcess, app: str) -> list[str]:
+    return [each["kind"] for each in node.api("GET", f"/api/v1/apps/{app}/events").json()["events"]]
+
+
+def wait_for_alert(node: NodeProcess, rule: str, app: str) -> None:
+    def is_firing() -> bool:
+        return any(
+            (a["rule"], a["target"]["app"]) == (rule, app) for a in node.api("GET", "/api/v1/alerts").json()["alerts"]
+        )
+
+    until(is_firing, f"{rule} fires", 120)
+
+
+@pytest.mark.timeout(900)
+def test_sqlite_is_intact_in_20_backups_under_writes(running: NodeProcess, lite: str, tmp_path: Path) -> None:
+    counts = [count_transactions(running, make_backup(running, lite), tmp_path) for _ in range(20)]
+    assert counts == sorted({*counts}), "it was written to between any two backups"
+    assert not {"instance.restarted", "instance.unhealthy"} & {*list_events(running, lite)}
+    assert not list_leftovers(running, lite)
+
+
+def test_writers_thaw_after_a_crash_and_a_termination(running: NodeProcess, lite: str, tmp_path: Path) -> None:
+    start_and_crash(running, "backups", {"app": lite}, "backup.frozen")
+    assert list_frozen(running) == [lite, lite]
+    assert running.temporal("workflow", "terminate", "-w", f"change.{lite}").code == 0
+    running.up(200)
+    until(lambda: not list_frozen(running), "the writers have thawed")
+    until(lambda: not list_leftovers(running, lite), "the scratch volumes are gone", 120)
+
+    start_and_crash(running, "backups", {"app": lite}, "backup.frozen")
+    running.up(200)
+    until(lambda: list_backups(running, lite)[0]["finished_at"], "the backup has continued", 200)
+    assert count_transactions(running, list_backups(running, lite)[0], tmp_path)
+    assert not list_frozen(running)
+
+
+def test_jobs_and_clients_of_a_resource_are_frozen(running: NodeProcess, repositories: Path, tmp_path: Path) -> None:
+    running.ok("resources", "create", "files", "shelf")
+    deploy_notes(running, repositories, "clerk")
+    running.ok("resources", "bind", "shelf", "clerk", "--path", "/shelf")
+    script = f"({APPENDER.format('/shelf')}) & {APPENDER.format('/data')}"
+    running.ok("jobs", "run", "--detach", "clerk", "files", "sh", "-c", script)
+    run_script(running, "clerk", "until test -e /shelf/second -a -e /data/second; do sleep 1; done")
+    for app in ("shelf", "clerk"):
+        backup = make_backup(running, app)
+        assert (backup["status"], backup["parts"][0]["frozen_s"] > 0) == ("succeeded", True), backup
+        (volume,) = extract(running, backup, tmp_path).iterdir()
+        assert (volume / "first").stat().st_size - (volume / "second").stat().st_size in (0, 1)
+    running.ok("stop", "clerk")
+
+
+def test_volume_without_scratch_space_is_uploaded_frozen(running: NodeProcess, lite: str, tmp_path: Path) -> None:
+    started = start_and_crash(running, "backups", {"app": lite}, "helper.started")
+    with docker.APIClient(base_url=running.docker_url, version="auto", timeout=60) as engine:
+        helper, name, _ = list_leftovers(running, lite)
+        engine.remove_container(helper.lstrip("/"), force=True)
+        labels = engine.inspect_volume(name)["Labels"]
+        engine.remove_volume(name)
+        engine.create_volume(name, driver_opts={"type": "tmpfs", "device": "tmpfs", "o": "size=1m"}, labels=labels)
+    running.up(200)
+    until(lambda: list_backups(running, lite)[0]["finished_at"], "the backup has continued", 200)
+    backup = running.api("GET", f"/api/v1/backups/{started['id']}").json()
+    assert "no space left" in backup["notes"].pop()
+    assert count_transactions(running, backup, tmp_path)
+    assert not list_leftovers(running, lite)
+
+
+def test_failed_dump_falls_back_to_a_copy(running: NodeProcess, repositories: Path) -> None:
+    def run_sql(sql: str) -> str:
+        return run_script(running, "pair", f"psql -U postgres -Atc {shlex.quote(sql)}", "db")
+
+    running.ok("deploy", repository(repositories / "pair", compose_DOT_yaml=DATABASES).url, "--name", "pair")
+    redis = "REDISCLI_AUTH=example redis-cli"
+    run_sql("CREATE TABLE kept AS SELECT 7")
+    run_script(running, "pair", "echo kept > /exports/report", "db")
+    run_script(running, "pair", f"{redis} set note kept", "cache")
+    assert "NOAUTH" in running.ok("backups", "create", "pair").err
+    (backup,) = list_backups(running, "pair")
+    assert (backup["status"], backup["fallbacks"]) == ("succeeded", ["cache"])
+    assert sorted(part["volume"] for part in backup["parts"]) == ["", "cache/cache", "db/exports"]
+
+    run_sql("DROP TABLE kept")
+    run_script(running, "pair", "rm /exports/report", "db")
+    run_script(running, "pair", f"{redis} flushall", "cache")
+    running.ok("backups", "restore", backup["id"], "--yes", timeout_s=400)
+    assert run_sql("TABLE kept") == "7"
+    assert run_script(running, "pair", "cat /exports/report", "db") == "kept"
+    assert run_script(running, "pair", f"{redis} get note", "cache") == "kept"
+    assert running.api("GET", f"/api/v1/backups/{backup['id']}").json()["verified_at"]
+
+
+def test_partial_backup_alerts_and_can_be_restored(running: NodeProcess, repositories: Path) -> None:
+    component = {"image": "busybox:stable", "command": "sleep 3600", "volumes": {"data": "/data"}}
+    declaration = json.dumps({"components": dict.fromkeys(("broken", "files"), component)})
+    running.ok("deploy", repository(repositories / "mixed", iarnet_DOT_yaml=declaration).url, "--name", "mixed")
+    run_script(running, "mixed", "echo kept > /data/note")
+    volume = DockerNames(running.owner).volume("mixed", "broken", "data")
+    with closing(docker.DockerClient(base_url=running.docker_url, version="auto", timeout=60)) as engine:
+        run = partial(engine.containers.run, "busybox:stable", volumes=[f"{volume}:/data"], network_mode="none")
+        run(["mknod", "/data/device", "c", "1", "3"], remove=True)
+        failed = running.cli("backups", "create", "mixed")
+        assert (failed.code != 0, "Data of broken is missing" in " ".join(failed.err.split())) == (True, True), failed
+        (backup,) = list_backups(running, "mixed")
+        assert [part["component"] for part in backup["parts"]] == ["files"]
+        wait_for_alert(running, "backup-failed", "mixed")
+        run_script(running, "mixed", "rm /data/note")
+        assert "is partial" in running.ok("backups", "restore", backup["id"], "--yes").err
+        assert run_script(running, "mixed", "cat /data/note") == "kept"
+        assert list_backups(running, "mixed")[-1]["status"] == "partial"
+
+        # The node cannot freeze a container that it does not manage.
+        run(["sh", "-c", "rm /data/device; head -c 30000000 /dev/urandom > /data/log"], remove=True)
+        stranger = run(["timeout", "300", "sh", "-c", "while usleep 500; do echo >> /data/log; done"], detach=True)
+        try:
+            backup = make_backup(running, "mixed")
+        finally:
+            stranger.remove(force=True)
+    assert (backup["status"], [part["is_consistent"] for part in backup["parts"]]) == ("partial", [False, True])
+
+
+@pytest.mark.timeout(900)  # includes starting the shared cluster
+def test_writers_are_stopped_on_kubernetes(kube: KubernetesCluster, tmp_path: Path) -> None:
+    require_restic()
+    kube.push_image(HELPER_IMAGE)
+    with run_cluster_node(tmp_path / "node", kube) as node:
+        deploy_writers(node, tmp_path, "worker")
+        assert count_transactions(node, make_backup(node, "lite"), tmp_path)
+        assert "instance.restarted" in list_events(node, "lite")
+        run_script(node, "lite", "test -e /tmp/up", "worker")
+        until(lambda: len(list_objects(kube, node, "lite", "pvc")) == 2, "the scratch volumes are gone", 120)
