@@ -13,6 +13,7 @@ from iarnet.data.backups.records import finish_backup
 from iarnet.data.backups.retention import select_expired
 from iarnet.data.backups.snapshots import Snapshotter
 from iarnet.data.backups.targets import BackupTargets
+from iarnet.data.backups.verification import select_due_backup
 from iarnet.data.backups.writer import BackupWriter
 from iarnet.data.resources.catalog import ResourceCatalog
 from iarnet.errors import BackupError, Conflict, NotFound
@@ -24,6 +25,7 @@ from iarnet.models.backup import (
     BeginBackupInput,
     FinishInput,
     PauseInput,
+    RestoreRequest,
     SavePartInput,
     Snapshot,
 )
@@ -104,8 +106,17 @@ class BackupActivities:
         return None
 
     @activity.defn
+    async def plan_scheduled_verification(self, app: str) -> RestoreRequest | None:
+        """Return the verification that is due by an application's schedule, or None."""
+        for schedule in await self._store.backup_policies.list_schedules(app=app):
+            backups = await self._store.backups.list_backups(frozenset({schedule.project}), app=app)
+            if backup := select_due_backup(backups, schedule):
+                return RestoreRequest(app=app, backup_id=backup.id, verify_only=True)
+        return None
+
+    @activity.defn
     async def report_missed_backup(self, missed: AppEvent) -> None:
-        """Record that a scheduled backup could not begin."""
+        """Record that a scheduled backup or verification did not succeed."""
         await self._store.events.add(missed)
 
     @activity.defn

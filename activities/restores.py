@@ -60,6 +60,7 @@ class RestoreActivities:
             verify_only=request.verify_only,
             starts_app=deployment is not None,
             safety_backup=request.safety_backup,
+            allow_damaged=request.allow_damaged,
             step="deploying" if deployment else "verifying",
             actor=begin.actor,
             run_id=run_id,

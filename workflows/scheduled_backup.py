@@ -11,7 +11,7 @@ from activities.options import LOCAL_ACTIVITY_OPTIONS, WORKFLOW_TASK_TIMEOUT
 from iarnet.errors import ChangeInProgress
 from iarnet.models.access import ACTOR_MEMO_KEY, SYSTEM_ACTOR
 from iarnet.models.app import AppEvent
-from iarnet.models.backup import BACKUP_WORKFLOW, BackupRequest
+from iarnet.models.backup import BACKUP_WORKFLOW, RESTORE_WORKFLOW, BackupRequest, RestoreRequest
 from iarnet.models.backup_schedule import ScheduledBackupRequest
 from iarnet.models.change_lock import change_workflow_id
 from iarnet.models.deployment import DeploymentFailure
@@ -21,10 +21,12 @@ from workflows.runtime.search_attributes import set_search_attributes
 _LOCK_RETRY_INTERVAL = timedelta(seconds=30)
 _LOCK_ATTEMPTS = 100
 
+_Request = BackupRequest | RestoreRequest
+
 
 @workflow.defn
 class ScheduledBackup:
-    """Workflow that makes a backup with the settings of its schedule, and then applies the retention."""
+    """Workflow that makes a scheduled backup, verifies it if that is due, and applies the retention."""
 
     @workflow.run
     async def run(self, scheduled: ScheduledBackupRequest) -> None:
@@ -36,35 +38,48 @@ class ScheduledBackup:
         if request is None:
             return
         set_search_attributes(app=app)
-        failure = await self._back_up(request)
+        failure = await self._run_step("backup", BACKUP_WORKFLOW, request)
+        # Before the retention, so that a backup which turns out to be corrupt displaces none.
+        if verification := await workflow.execute_local_activity_method(
+            BackupActivities.plan_scheduled_verification, app, **LOCAL_ACTIVITY_OPTIONS
+        ):
+            failure = await self._run_step("verification", RESTORE_WORKFLOW, verification) or failure
         await workflow.execute_local_activity_method(BackupActivities.expire_backups, app, **LOCAL_ACTIVITY_OPTIONS)
         if failure:
-            message = f"the scheduled backup was missed: {failure.message} {failure.hint}".strip()
-            missed = AppEvent(time=workflow.now(), app=app, kind="backup.missed", message=message)
+            raise failure_to_application_error(failure)
+
+    async def _run_step(self, noun: str, name: str, request: _Request) -> DeploymentFailure | None:
+        """Run the workflow `name`. Record its failure as the event `{noun}.missed`, and return it."""
+        if failure := await self._run_locked(noun, name, request):
+            message = f"the scheduled {noun} was missed: {failure.message} {failure.hint}".strip()
+            missed = AppEvent(time=workflow.now(), app=request.app, kind=f"{noun}.missed", message=message)
             await workflow.execute_local_activity_method(
                 BackupActivities.report_missed_backup, missed, **LOCAL_ACTIVITY_OPTIONS
             )
-            raise failure_to_application_error(failure)
+        return failure
 
-    async def _back_up(self, request: BackupRequest) -> DeploymentFailure | None:
-        """Run `BackupApp` as soon as the application's lock is free. Return why there is no backup, or None."""
+    async def _run_locked(self, noun: str, name: str, request: _Request) -> DeploymentFailure | None:
+        """Run a workflow as soon as the application's lock is free. Return why it failed, or None."""
         for _ in range(_LOCK_ATTEMPTS):
             try:
                 await workflow.execute_child_workflow(
-                    BACKUP_WORKFLOW,
+                    name,
                     request,
                     id=change_workflow_id(request.app),
                     memo={ACTOR_MEMO_KEY: SYSTEM_ACTOR},
                     task_timeout=WORKFLOW_TASK_TIMEOUT,
                     parent_close_policy=workflow.ParentClosePolicy.ABANDON,
-                    static_summary=f"back up {request.app}",
+                    static_summary=f"{noun} of {request.app}",
                 )
             except WorkflowAlreadyStartedError:
                 await workflow.sleep(_LOCK_RETRY_INTERVAL)
             except ChildWorkflowError as error:
                 raise_if_cancelled()
-                return to_deployment_failure(error)
+                failure = to_deployment_failure(error)
+                if failure.code != ChangeInProgress.__name__:
+                    return failure
+                await workflow.sleep(_LOCK_RETRY_INTERVAL)  # the project is verifying another backup
             else:
                 return None
         message = f"Another change of {request.app} did not end in time."
-        return DeploymentFailure(code=ChangeInProgress.__name__, message=message, hint="Make a backup by hand.")
+        return DeploymentFailure(code=ChangeInProgress.__name__, message=message, hint="Start it by hand.")

@@ -78,6 +78,7 @@ class RestoreOptions(Value):
     )
     components: tuple[ComponentName, ...] = Field(default=(), max_length=100, description="By default, all.")
     replace: StrictBoolean = Field(default=False, description="Confirms that existing data is replaced.")
+    allow_damaged: StrictBoolean = Field(default=False, description="Also restore damaged SQLite databases.")
     safety_backup: TargetName | None = Field(
         default=None,
         description="The target for a backup of the data that is replaced, or `none` to discard that data. By "
@@ -196,7 +197,11 @@ async def restore_backup(
     backup = await store.backups.get(backup_id)
     backup.require_complete()
     request = RestoreRequest(
-        app=body.into or backup.app, backup_id=backup_id, components=body.components, safety_backup=body.safety_backup
+        app=body.into or backup.app,
+        backup_id=backup_id,
+        components=body.components,
+        safety_backup=body.safety_backup,
+        allow_damaged=body.allow_damaged,
     )
     projects, name = frozenset({backup.project}), request.app
     is_app = any(each.name == name for each in await store.apps.list(projects))

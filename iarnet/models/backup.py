@@ -5,7 +5,7 @@ from typing import Annotated, Literal
 
 from pydantic import Field, StringConstraints
 
-from iarnet.errors import Conflict, NotFound
+from iarnet.errors import ChangeInProgress, Conflict, NotFound
 from iarnet.models.activity_io import RestartInput
 from iarnet.models.backup_target import TargetName
 from iarnet.models.base import AppName, ComponentName, Timestamp, Value, WorkflowRequest
@@ -22,6 +22,7 @@ BACKUP_ID_PATTERN = r"^[0-9a-f]{12}$"
 BackupId = Annotated[str, StringConstraints(pattern=BACKUP_ID_PATTERN), Field(examples=["3f9c1a7be204"])]
 BackupCause = Literal["manual", "schedule", "upgrade", "restore"]
 BackupStatus = Literal["running", "succeeded", "partial", "failed", "corrupt", "deleting"]
+CheckLevel = Literal["checksum", "files", "sqlite", "health", "damaged"]
 RestoreStep = Literal["deploying", "verifying", "saving", "replacing", "starting", "reverting"]
 
 
@@ -71,7 +72,8 @@ class Backup(Value):
         node: The node that wrote it.
         repository_id: The ID of the restic repository; empty before anything was written.
         failure: Why it failed, is partial or corrupt, or could not be deleted yet.
-        verified_at: When it last passed a verification.
+        checked_at: When all of it last matched its checksums, and no check failed.
+        verified_at: When the data of every component was last opened and checked by its own engine.
         run_id: The run of the workflow `change.APP`.
     """
 
@@ -94,6 +96,7 @@ class Backup(Value):
     run_id: str
     created_at: Timestamp
     finished_at: Timestamp | None = None
+    checked_at: Timestamp | None = None
     verified_at: Timestamp | None = None
 
     @property
@@ -123,14 +126,14 @@ class Backup(Value):
 
 
 class RestoreCheck(Value):
-    """How far a component's data was verified.
+    """How far a component's data was checked. Only `sqlite` and `health` count as verified.
 
-    `checksum`: it was read and is unchanged. `files`: it was also extracted into scratch volumes. `health`: a scratch
-    instance also became healthy with it.
+    `checksum`: it was read and is unchanged. `files`: it was also extracted into scratch volumes. `sqlite`: its
+    SQLite databases also passed `integrity_check`. `damaged`: one did not. `health`: a scratch instance was healthy.
     """
 
     component: ComponentName
-    level: Literal["checksum", "files", "health"]
+    level: CheckLevel
 
 
 class VolumeLocation(Value):
@@ -162,6 +165,7 @@ class Restore(Value):
     verify_only: bool = False
     starts_app: bool = False
     safety_backup: TargetName | None = None
+    allow_damaged: bool = False
     status: Literal["running", "succeeded", "failed"] = "running"
     step: RestoreStep = "verifying"
     checks: tuple[RestoreCheck, ...] = ()
@@ -181,6 +185,11 @@ class Restore(Value):
     def scratch_component(self) -> str:
         """The component name of its scratch instances and volumes."""
         return f"restore-{self.id}"
+
+    @property
+    def has_opened_data(self) -> bool:
+        """Whether the data of every checked component was opened by its own engine."""
+        return bool(self.checks) and all(check.level in ("sqlite", "health") for check in self.checks)
 
     def require_running(self) -> None:
         """Raise `Conflict` if it has ended. An activity can outlive a workflow that was terminated."""
@@ -218,6 +227,7 @@ class RestoreRequest(WorkflowRequest):
 
     With `verify_only`, the application's data is not changed. `components` defaults to all in the backup.
     `safety_backup` is the target for the data that is replaced, or `none` to discard it.
+    With `allow_damaged`, a damaged SQLite database in the backup is only a warning.
     """
 
     app: AppName
@@ -225,6 +235,7 @@ class RestoreRequest(WorkflowRequest):
     components: tuple[ComponentName, ...] = ()
     verify_only: bool = False
     safety_backup: TargetName | None = None
+    allow_damaged: bool = False
 
     def select_parts(self, backup: Backup) -> dict[int, BackupPart]:
         """Return the requested parts of a backup, by index."""
@@ -417,14 +428,14 @@ def derive_record_id(run_id: str) -> str:
 
 
 def require_no_verification(restores: Iterable[Restore]) -> None:
-    """Raise `Conflict` if one of a project's restores is a running verification.
+    """Raise `ChangeInProgress` if one of a project's restores is a running verification.
 
     Scratch instances hold no lease, so this limit is what bounds a project's use beyond its quota.
     """
     for each in restores:
         if each.verify_only and each.status == "running":
             message = f"A project verifies one backup at a time, and backup {each.backup_id} is being verified."
-            raise Conflict(message, where=each.app, hint=f"Wait for it, or run `iarnet cancel {each.app}`.")
+            raise ChangeInProgress(message, where=each.app, hint=f"Wait for it, or run `iarnet cancel {each.app}`.")
 
 
 def backup_not_found_error(id: str) -> NotFound:

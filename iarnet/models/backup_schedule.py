@@ -37,6 +37,7 @@ class ScheduleSettings(Value):
         description="The time of day in UTC from which the intervals are counted.",
     )
     target: TargetName = LOCAL_TARGET
+    verify_every_days: _Count = Field(default=0, description="The days between verifications, or 0 for none.")
     retention: Retention = Retention()
 
     @property

@@ -2,6 +2,7 @@
 
 import hashlib
 import re
+from typing import Annotated
 
 from pydantic import Field
 
@@ -13,6 +14,7 @@ HELPER_IMAGE = "python:3.13-slim"
 # The name of an application's instance ends with its revision and replica, so it never matches.
 _HELPER_NAME = re.compile(r"iarnet-helper-[0-9a-f]{24}")
 _MOUNT_PREFIX = re.compile(r"/volumes/\d+")
+_Findings = Annotated[tuple[Annotated[str, Field(max_length=400)], ...], Field(max_length=10)]
 
 
 class HelperVolume(Value):
@@ -100,6 +102,14 @@ class VolumeScan(Value):
 
     versions: str
     is_idle: bool
+
+
+class SqliteReport(Value):
+    """The number of intact SQLite databases in a volume, and the first of the others as `PATH: REASON`."""
+
+    intact: int
+    damaged: _Findings
+    skipped: _Findings
 
 
 def is_volume_helper(instance: str) -> bool:

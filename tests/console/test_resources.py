@@ -170,7 +170,7 @@ def test_backup_is_verified_restored_and_deleted(node: NodeProcess, page: Page, 
     click(page, str(backup))
     click(page, "Verify")
     confirm(page, f"Verify backup {backup}?", "Verify")
-    expect_outcome(page, f"Verified backup {backup}")
+    expect_outcome(page, f"Checked backup {backup}")
     history = page.get_by_role("list", name="Restores and verifications").get_by_role("listitem")
     expect(history).to_have_text(
         [re.compile("Verification.*passed the health check"), re.compile("the earlier data")]

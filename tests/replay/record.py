@@ -370,7 +370,8 @@ async def record_backups(recorder: Recorder) -> None:
     await run("OpenBackupTarget-failed", "OpenBackupTarget", "backup-target.default.local", target)
     await asyncio.to_thread(running.ok, "backups", "targets", "add", "nas", str(running.directory / "nas"))
     await recorder.save_run("OpenBackupTarget-good", "backup-target.default.nas")
-    running.api("PUT", "/api/v1/backup-schedules/cellar", {"every_hours": 744, "target": "nas"}).raise_for_status()
+    schedule = {"every_hours": 744, "target": "nas", "verify_every_days": 1}
+    running.api("PUT", "/api/v1/backup-schedules/cellar", schedule).raise_for_status()
     for case in ("good", "failed"):
         await run(f"ScheduledBackup-{case}", "ScheduledBackup", "backup-schedule.cellar.run", app)
         shutil.rmtree(running.directory / "nas", ignore_errors=True)

@@ -14,6 +14,7 @@ from iarnet.runtime import gc_tuning
 from tools.bench import (
     authorization,
     autoscaling,
+    backup_pause,
     console,
     crash_recovery,
     deploy_time,
@@ -75,6 +76,7 @@ BENCHMARKS: dict[str, Benchmark] = {
     "gossip_serf": gossip_serf.run,
     "host_failover": host_failover.run,
     "peer_deploy_time": peer_deploy_time.run,
+    "backup_pause": backup_pause.run,
     "move_downtime": move_downtime.run,
     "kubernetes_deploy_time": kubernetes_deploy_time.run,
     "authorization": authorization.run,

@@ -20,7 +20,7 @@ from tools.bench.report import BenchmarkResult
 _GOAL_S = 5.0
 _PAGE_BYTES = 8192
 # The server keeps rewriting one page in a hundred, so every pass finds all of them changed. It starts at once.
-_SERVER = f"""
+SERVER_PROGRAM = f"""
 import http.server, os, random, threading, time
 def rewrite():
     while not time.sleep(1):
@@ -32,7 +32,7 @@ def rewrite():
 threading.Thread(target=rewrite, daemon=True).start()
 http.server.HTTPServer(("", 8080), http.server.BaseHTTPRequestHandler).serve_forever()
 """
-_FILL = """
+FILL_PROGRAM = """
 import os, sys
 with open("/data/pages", "wb") as file:
     for _ in range(int(sys.argv[1])):
@@ -49,10 +49,10 @@ async def run(generator: LoadGenerator, directory: Path, options: Options) -> li
 def _measure(directory: Path, options: Options) -> list[BenchmarkResult]:
     size_mib = max(16, round(1024 * options.scale))
     keys = {"image": HELPER_IMAGE, "volumes": "{data: /data}", "placement": "{provider: local-docker}"}
-    store = server("store", json.dumps(shlex.join(["python3", "-c", _SERVER])), publish="false", **keys)
+    store = server("store", json.dumps(shlex.join(["python3", "-c", SERVER_PROGRAM])), publish="false", **keys)
     with run_network(directory, 2, images=(IMAGE, HELPER_IMAGE)) as (_, (controller, peer)):
         controller.ok("deploy", application(directory / "pages", store).url, "--name", "pages")
-        controller.ok("exec", "pages", "store", "--", "python3", "-c", _FILL, str(size_mib))
+        controller.ok("exec", "pages", "store", "--", "python3", "-c", FILL_PROGRAM, str(size_mib))
         downtimes = []
         for number in range(min(options.rounds, 3)):
             move = _move(controller, "local-docker" if number % 2 else peer.name)

@@ -9,8 +9,8 @@ from iarnet.cli.commands.backups import NameArgument, TargetOption, format_time
 from iarnet.cli.session import get_session
 
 _TargetArgument = Annotated[str, typer.Argument(metavar="TARGET", help="The target's name.", show_default=False)]
-_SCHEDULE_COLUMNS = ("name", "every", "next", "target", "keeps")
-_SCHEDULE_FIELDS = ("every_hours", "at", "target")
+_SCHEDULE_COLUMNS = ("name", "every", "next", "target", "keeps", "verifies")
+_SCHEDULE_FIELDS = ("every_hours", "at", "target", "verify_every_days")
 _OPEN_TIMEOUT_S = 900.0
 
 
@@ -84,6 +84,9 @@ def set_schedule(
     every: Annotated[int | None, typer.Option(metavar="HOURS", help="Hours between backups; at first 24.")] = None,
     at: Annotated[str | None, typer.Option(metavar="HH:MM", help="The time of one backup, in UTC.")] = None,
     target: TargetOption = None,
+    verify_every: Annotated[
+        int | None, typer.Option(metavar="DAYS", help="Days between verifications; at first 0, for none.")
+    ] = None,
     keep_last: Annotated[int | None, typer.Option(metavar="N", help="Keep the newest backups.")] = None,
     keep_daily: Annotated[int | None, typer.Option(metavar="N", help="Keep one backup for each of N days.")] = None,
     keep_weekly: Annotated[int | None, typer.Option(metavar="N", help="Keep one for each of N weeks.")] = None,
@@ -97,7 +100,7 @@ def set_schedule(
     session = get_session(ctx)
     existing = session.client.get("backup-schedules", app=validate_app_name(name))["schedules"]
     current: dict[str, Any] = existing[0] if existing else {}
-    given = _drop_unset({"every_hours": every, "at": at, "target": target})
+    given = _drop_unset({"every_hours": every, "at": at, "target": target, "verify_every_days": verify_every})
     kept = _drop_unset({"last": keep_last, "daily": keep_daily, "weekly": keep_weekly, "monthly": keep_monthly})
     body = {field: current[field] for field in _SCHEDULE_FIELDS if field in current} | given
     body |= {"enabled": not off, "retention": current.get("retention", {}) | kept}
@@ -114,4 +117,5 @@ def _drop_unset(values: dict[str, Any]) -> dict[str, Any]:
 def _row(schedule: dict[str, Any]) -> tuple[str, ...]:
     keeps = ", ".join(f"{count} {rule}" for rule, count in schedule["retention"].items() if count)
     every = f"{schedule['every_hours']} h" if schedule["enabled"] else "off"
-    return (schedule["app"], every, format_time(schedule["next_due_at"]), schedule["target"], keeps)
+    verifies = f"every {days} d" if (days := schedule["verify_every_days"]) else "never"
+    return (schedule["app"], every, format_time(schedule["next_due_at"]), schedule["target"], keeps, verifies)

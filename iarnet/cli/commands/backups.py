@@ -22,9 +22,11 @@ _ComponentsOption = Annotated[
 ]
 _COLUMNS = ("id", "name", "created", "cause", "target", "size", "status", "verified")
 _CHECKS = {
-    "checksum": "its data is intact, but nothing runs that could try it",
-    "files": "its files are intact and were extracted",
+    "checksum": "its checksums match, but the data was not opened",
+    "files": "its checksums match and its files were extracted, but not opened",
+    "sqlite": "its SQLite databases passed integrity_check",
     "health": "a scratch instance became healthy with its data",
+    "damaged": "a SQLite database is damaged",
 }
 _DELETION_WAIT_S, _POLL_INTERVAL_S = 120.0, 0.5
 
@@ -91,11 +93,14 @@ def create_backup(
 
 
 def verify_backup(ctx: typer.Context, backup: _IdArgument) -> None:
-    """Restore a backup into a scratch instance and check its health."""
+    """Restore a backup into scratch storage and check its data."""
     session = get_session(ctx)
     started = session.client.post("backups", backup, "verify")
     _wait(session, started, f"Verifying {backup}")
-    _print_restore(session, backup, started["id"], f"Verified backup {backup}.")
+    found = session.client.get("backups", backup)
+    is_verified = found["verified_at"] and found["verified_at"] == found["checked_at"]
+    headline = f"Verified backup {backup}." if is_verified else f"The checksums of backup {backup} match."
+    _print_restore(session, backup, started["id"], headline)
 
 
 def restore_backup(
@@ -105,6 +110,9 @@ def restore_backup(
         str | None, typer.Option("--as", metavar="NAME", help="Restore into a new resource, or another application.")
     ] = None,
     components: _ComponentsOption = None,
+    allow_damaged: Annotated[
+        bool, typer.Option("--allow-damaged", help="Also restore damaged SQLite databases.")
+    ] = False,
     safety_backup: Annotated[
         str | None,
         typer.Option(metavar="TARGET", help="Where to back up the data that is replaced, or `none` to discard it."),
@@ -117,8 +125,8 @@ def restore_backup(
     stopped or has failed is started on the restored data.
     """
     session = get_session(ctx)
-    body = {"into": validate_app_name(into) if into else None, "components": _validate(components)}
-    body["safety_backup"] = safety_backup
+    body: dict[str, Any] = {"into": validate_app_name(into) if into else None, "components": _validate(components)}
+    body |= {"safety_backup": safety_backup, "allow_damaged": allow_damaged}
     try:
         started = session.client.post("backups", backup, "restore", body=body)
     except ConfirmationRequired as error:
@@ -193,7 +201,10 @@ def _validate(components: list[str] | None) -> list[str]:
 def _row(backup: dict[str, Any]) -> tuple[Any, ...]:
     return (
         *(backup["id"], backup["app"], format_time(backup["created_at"]), backup["cause"], backup["target"]),
-        *(_format_size(backup["size_bytes"]), colorize_status(backup["status"]), format_time(backup["verified_at"])),
+        *(_format_size(backup["size_bytes"]), colorize_status(backup["status"])),
+        "checksums match"
+        if backup["checked_at"] and not backup["verified_at"]
+        else format_time(backup["verified_at"]),
     )
 
 

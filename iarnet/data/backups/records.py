@@ -4,7 +4,8 @@ from contextlib import suppress
 from datetime import datetime
 
 from iarnet.data.backups.fence import describe_incomplete, list_incomplete
-from iarnet.errors import BackupCorrupt, BackupError, Cancelled, NotFound, StaleEpoch
+from iarnet.data.backups.verification import apply_checks
+from iarnet.errors import BackupError, Cancelled, NotFound, StaleEpoch
 from iarnet.models.app import AppEvent
 from iarnet.models.backup import Backup, BackupStatus, Restore
 from iarnet.models.deployment import DeploymentFailure
@@ -40,18 +41,7 @@ async def finish_restore(store: Store, id: str, failure: DeploymentFailure | Non
     await _settle_volumes(store, restore)
     if failure and not restore.verify_only and (error := await describe_incomplete(store, restore.app)):
         failure = failure.model_copy(update={"message": f"{failure.message} {error.message}", "hint": error.hint})
-    checked = {check.component for check in restore.checks}
-
-    def judge(backup: Backup) -> Backup:
-        if failure and failure.code == BackupCorrupt.__name__ and restore.step == "verifying":
-            return backup.model_copy(update={"status": "corrupt", "failure": failure})
-        if not failure and checked >= {part.component for part in backup.parts}:
-            is_repaired = backup.status == "corrupt"
-            repaired = {"status": "succeeded" if backup.is_whole else "partial", "failure": None}
-            return backup.model_copy(update={"verified_at": now, **(repaired if is_repaired else {})})
-        return backup
-
-    await store.backups.update(restore.backup_id, judge)
+    await store.backups.update(restore.backup_id, lambda backup: apply_checks(backup, restore, failure, now))
     result = {"status": "failed" if failure else "succeeded", "failure": failure, "finished_at": now}
     update = {**result, "replaced_volumes": ()}
     restore = await store.backups.update_restore(
@@ -99,6 +89,8 @@ async def _add_event(store: Store, record: Backup | Restore, noun: str, now: dat
     message = f"{subject} {record.status}" + (f": {record.failure.message}" if record.failure else "")
     if isinstance(record, Restore) and record.failure and record.incomplete_volumes:
         message += f" {record.failure.hint}"
+    if isinstance(record, Restore) and record.verify_only and not (record.failure or record.has_opened_data):
+        message = f"the checksums of backup {record.backup_id} match"
     if isinstance(record, Backup) and record.notes:
         message = " ".join((f"{message.removesuffix('.')}.", *record.notes))
     kind = f"{noun}.{record.status}"

@@ -11,6 +11,7 @@ from iarnet.data.backups.restic import ResticRepository
 from iarnet.data.backups.restore_plan import list_safety_targets
 from iarnet.data.backups.scratch import build_scratch_spec, derive_scratch_key
 from iarnet.data.backups.targets import BackupTargets
+from iarnet.data.backups.verification import judge_files
 from iarnet.data.resources.catalog import ResourceCatalog
 from iarnet.data.volumes.lifecycle import VolumeHelpers
 from iarnet.data.volumes.mounts import copy_verified
@@ -31,7 +32,7 @@ from iarnet.models.component import HealthCheck
 from iarnet.models.instance import InstanceSpec
 from iarnet.models.resource_type import PASSWORD_SECRET
 from iarnet.models.volume import VolumeRecord
-from iarnet.models.volume_helper import HelperVolume, VolumeHelper
+from iarnet.models.volume_helper import HelperVolume, SqliteReport, VolumeHelper
 from iarnet.providers.base import ImageSource, Provider, Providers
 from iarnet.providers.capabilities import deliver_image, get_image_store, list_spec_volume_paths, require_exec
 from iarnet.runtime import fault_injection
@@ -97,12 +98,16 @@ class Restorer:
             message = f"Provider {unit.provider_id} does not know where {unit.component} mounts its volumes."
             raise ProviderRefused(message, where=unit.instance, hint="Declare the volumes of its image.")
         await self._prepare_scratch(restore, holder)
-        await self._extract(restore, holder, repository, files)
-        is_started = bool(dump) or (unit.checks_health and has_paths)
-        if is_started:
+        level, notes = judge_files(restore, await self._extract(restore, holder, repository, files))
+        if dump or (unit.checks_health and has_paths):
             await self._run_scratch_instance(restore, holder, paths, repository, parts)
-        check = RestoreCheck(component=unit.component, level="health" if is_started else "files")
-        await self._record_check(restore, check, _list_notes(holder, parts))
+            # A process that merely keeps running may never have opened its data.
+            if level != "damaged" and (dump or (holder.spec.health and holder.spec.health.type != "none")):
+                level = "health"
+        if backup.status == "partial":
+            notes.append(f"Backup {backup.id} is partial. {backup.failure.message if backup.failure else ''}".strip())
+        check = RestoreCheck(component=unit.component, level=level)
+        await self._record_check(restore, check, (*notes, *_list_notes(holder, parts)))
         return [] if restore.verify_only else await self._list_staged(restore, holder, paths, parts)
 
     async def plan_replacement(self, restore: Restore, staged: Sequence[StagedVolume]) -> ReplacementPlan:
@@ -244,12 +249,16 @@ class Restorer:
 
     async def _extract(
         self, restore: Restore, holder: DataInstance, repository: ResticRepository, parts: Iterable[BackupPart]
-    ) -> None:
+    ) -> dict[str, SqliteReport]:
+        """Extract archives into scratch volumes, and return the state of the databases in each."""
+        reports = {}
         for part in parts:
             key = derive_scratch_key(restore.scratch_component, part.volume)
             helper = _build_helper(restore, holder.instance.provider_id, [key], holder.spec.resources.storage_bytes)
             async with self.helpers.open(helper) as mounted, aclosing(repository.read(part.stream)) as data:
                 await mounted.import_archive(key, data)
+                reports[part.volume] = await mounted.check_sqlite(key)
+        return reports
 
     async def _run_scratch_instance(
         self,

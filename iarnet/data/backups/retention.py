@@ -13,7 +13,8 @@ def select_expired(backups: Iterable[Backup], retention: Retention) -> list[Back
     """Return the scheduled backups of one application to delete.
 
     The rules are those of `restic forget`, with periods in UTC. Each repository counts by itself. A backup that
-    is partial, or has the files of a failed server, never displaces a better one.
+    is partial, or has the files of a failed server, never displaces a better one. The newest one that passed its
+    checks stays too, because all later ones may have copied the same damage.
 
     Corrupt backups stay, because parts of them may still be readable.
     """
@@ -24,6 +25,7 @@ def select_expired(backups: Iterable[Backup], retention: Retention) -> list[Back
         whole = [each for each in usable if each.status == "succeeded"]
         good = [each for each in whole if not each.fallbacks]
         kept = {id for candidates in (good, whole, usable) for id in _select_kept(candidates, retention)}
+        kept.update([each.id for each in whole if each.checked_at][:1])
         expired += [each for each in usable if each.id not in kept]
     return expired
 

@@ -24,6 +24,7 @@ import stat
 import struct
 import subprocess
 import sys
+import tempfile
 import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
@@ -53,6 +54,9 @@ _TRACKING_FILE_SYSTEMS = ("ext4", "xfs", "btrfs")
 # Far longer than the granularity of file times, and than one write call, which sets them when it begins.
 _SETTLING_NS = 10 * 10**9
 _MAX_RESERVED_BYTES = 1 << 30
+# https://www.sqlite.org/fileformat.html
+_SQLITE_HEADER, _SQLITE_JOURNALS = b"SQLite format 3\0", ("-journal", "-wal")
+_MAX_FINDINGS, _MAX_FINDING_CHARS = 10, 400
 _INDEX_SCHEMA = """
 PRAGMA journal_mode = OFF; PRAGMA synchronous = OFF;
 CREATE TABLE IF NOT EXISTS segments (path BLOB, start INTEGER, digests BLOB, PRIMARY KEY (path, start));
@@ -239,6 +243,19 @@ class Agent:
         cutoff_ns = _find_cutoff_ns(self._roots)
         versions, changed_ns = _scan_versions(self._roots)
         return {"versions": versions, "is_idle": changed_ns < cutoff_ns}
+
+    def check_sqlite(self) -> dict[str, Any]:
+        """Check each SQLite database in the first root without changing it. Return the fields of `SqliteReport`."""
+        report: dict[str, Any] = {"intact": 0, "damaged": [], "skipped": []}
+        for entry, descriptor in walk_roots(self._roots[:1]):
+            if entry["kind"] == "file" and os.pread(descriptor, len(_SQLITE_HEADER), 0) == _SQLITE_HEADER:
+                name = entry["path"].partition("/")[2]
+                outcome, detail = _check_database(Path(self._roots[0], name), self._state)
+                if outcome == "intact":
+                    report["intact"] += 1
+                elif len(report[outcome]) < _MAX_FINDINGS:
+                    report[outcome].append(ascii(f"{name}: {detail}")[1:-1][:_MAX_FINDING_CHARS])
+        return report
 
     def export(self) -> dict[str, Any]:
         """Write the first root as a POSIX tar archive. The result tells whether no file changed meanwhile."""
@@ -513,6 +530,27 @@ def _require_free_bytes(directory: str, size: int) -> None:
     usage = shutil.disk_usage(directory)
     if size + min(usage.total // 20, _MAX_RESERVED_BYTES) > usage.free:
         raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
+
+
+def _check_database(path: Path, state: Path) -> tuple[str, str]:
+    """Return whether a SQLite database is `intact`, `damaged` or `skipped`, and why."""
+    journals = [each for suffix in _SQLITE_JOURNALS if os.path.isfile(each := f"{path}{suffix}")]
+    try:
+        with tempfile.TemporaryDirectory(dir=state) as directory:
+            uri = f"{path.as_uri()}?immutable=1"
+            if any(map(os.path.getsize, journals)):  # their recovery writes, so it gets a copy
+                files = [str(path), *journals]
+                _require_free_bytes(directory, sum(map(os.path.getsize, files)))
+                for each in files:
+                    shutil.copyfile(each, Path(directory, os.path.basename(each)))
+                uri = Path(directory, path.name).as_uri()
+            with closing(sqlite3.connect(uri, uri=True)) as database:
+                database.executescript("PRAGMA cell_size_check = ON; PRAGMA ignore_check_constraints = ON")
+                (result,) = database.execute("PRAGMA integrity_check(1)").fetchone()
+    except (sqlite3.Error, OSError, UnicodeError) as error:
+        # Any other error may be due to a missing extension, encryption or the syntax of a newer version.
+        return "damaged" if "disk image is malformed" in str(error) else "skipped", str(error)
+    return "intact" if result == "ok" else "damaged", result.splitlines()[-1]
 
 
 def _compare_segments(

@@ -13,6 +13,7 @@ from iarnet.errors import Conflict
 from iarnet.models.volume_helper import (
     CopyResult,
     MirrorResult,
+    SqliteReport,
     VolumeChecksum,
     VolumeHelper,
     VolumeScan,
@@ -75,6 +76,11 @@ class MountedVolumes:
         """Return the state of all files, without reading their content."""
         await (call := self.prepare_call("scan")).run()
         return call.parse_result(VolumeScan)
+
+    async def check_sqlite(self, key: str) -> SqliteReport:
+        """Run `integrity_check` on each file with a SQLite header, in a volume that is not in use."""
+        await (call := self.select(key).prepare_call("check_sqlite")).run()
+        return call.parse_result(SqliteReport)
 
     async def measure(self) -> VolumeSpace:
         """Return the used and the free space."""

@@ -42,6 +42,17 @@ BUILTIN_RULES = (
         "See `iarnet backups ls`.",
     ),
     _build_rule(
+        "backup-verification-failed",
+        "critical",
+        _after(
+            "verification.failed",
+            "verification.missed",
+            until=("verification.succeeded",),
+            expires_after_s=30 * _DAY_S,
+        ),
+        "See `iarnet backups ls`.",
+    ),
+    _build_rule(
         "certificate-expiring",
         "warning",
         ThresholdCondition(type="threshold", metric="certificate_days_left", below=14),

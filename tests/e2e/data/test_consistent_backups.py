@@ -15,7 +15,14 @@ import pytest
 
 from iarnet.models.volume_helper import HELPER_IMAGE
 from iarnet.providers.docker.names import DockerNames
-from tests.e2e.data.test_backups import deploy_notes, list_backups, list_leftovers, run_script, start_and_crash
+from tests.e2e.data.test_backups import (
+    deploy_notes,
+    list_backups,
+    list_leftovers,
+    run_schedule,
+    run_script,
+    start_and_crash,
+)
 from tests.support.data.backups import require_restic
 from tests.support.node.harness import NodeProcess, run_node, until
 from tests.support.node.kubernetes_node import list_objects, run_cluster_node
@@ -196,6 +203,27 @@ def test_volume_without_scratch_space_is_uploaded_frozen(running: NodeProcess, l
     assert not list_leftovers(running, lite)
 
 
+def test_sqlite_is_verified_by_its_schedule_and_restored(running: NodeProcess, lite: str) -> None:
+    keep = ("--keep-last", "1", "--keep-daily", "0", "--keep-weekly", "0")
+    running.ok("backups", "schedule", lite, "--every", "744", "--verify-every", "1", *keep)
+    assert run_schedule(running, lite) == 0
+    good = list_backups(running, lite)[0]
+    assert good["verified_at"]
+
+    run_script(running, lite, "head -c 100000 /wal/store > /wal/truncated", "web")
+    assert run_schedule(running, lite) != 0
+    bad, kept = list_backups(running, lite)[:2]
+    assert (bad["status"], bad["verified_at"], kept) == ("corrupt", None, good)
+    wait_for_alert(running, "backup-verification-failed", lite)
+    assert "--allow-damaged" in running.cli("backups", "restore", bad["id"], "--yes").err
+    restore = ("backups", "restore", "--yes", "--safety-backup", "none")
+    assert "is damaged" in running.ok(*restore, bad["id"], "--allow-damaged").out
+
+    assert "passed integrity_check" in running.ok(*restore, good["id"]).out
+    check = "import sqlite3; print(*sqlite3.connect('/wal/store', timeout=60).execute('PRAGMA integrity_check'))"
+    assert run_script(running, lite, f"test ! -e /wal/truncated; python3 -c {shlex.quote(check)}", "web") == "('ok',)"
+
+
 def test_failed_dump_falls_back_to_a_copy(running: NodeProcess, repositories: Path) -> None:
     def run_sql(sql: str) -> str:
         return run_script(running, "pair", f"psql -U postgres -Atc {shlex.quote(sql)}", "db")
@@ -238,6 +266,7 @@ def test_partial_backup_alerts_and_can_be_restored(running: NodeProcess, reposit
         assert "is partial" in running.ok("backups", "restore", backup["id"], "--yes").err
         assert run_script(running, "mixed", "cat /data/note") == "kept"
         assert list_backups(running, "mixed")[-1]["status"] == "partial"
+        assert running.ok("backups", "verify", backup["id"]).out.startswith("The checksums of backup")
 
         # The node cannot freeze a container that it does not manage.
         run(["sh", "-c", "rm /data/device; head -c 30000000 /dev/urandom > /data/log"], remove=True)

@@ -87,12 +87,13 @@ export function RestoreDialog({ backup, onClose }: BackupDialogProps) {
   const [name, setName] = useState(backup.app);
   const [selected, setSelected] = useState(all);
   const [safety, setSafety] = useState("");
+  const [allowsDamaged, setAllowsDamaged] = useState(false);
   const exists = !!owners.data?.some((each) => each.name === name && each.project === backup.project);
   const canCreate = !!backup.resource && can("resource.create", backup.project);
   const components = selected.length === all.length ? [] : selected;
   const safetyBackup = (exists && safety) || undefined;
   async function restore() {
-    const body = { into: name, components, replace: exists, safety_backup: safetyBackup };
+    const body = { into: name, components, replace: exists, safety_backup: safetyBackup, allow_damaged: allowsDamaged };
     const { run } = await unwrap(api.POST("/api/v1/backups/{backup_id}/restore", { ...selectBackup(backup), body }));
     track({ run, pending: t("restore.pending", { name }), done: t("restore.done", { name }) });
   }
@@ -113,6 +114,7 @@ export function RestoreDialog({ backup, onClose }: BackupDialogProps) {
         ...option("--as", name === backup.app ? undefined : name),
         ...repeat("--component", components),
         ...option("--safety-backup", safetyBackup),
+        allowsDamaged && "--allow-damaged",
       ]}
       onConfirm={restore}
     >
@@ -124,6 +126,9 @@ export function RestoreDialog({ backup, onClose }: BackupDialogProps) {
       />
       {all.length > 1 && <NameChoice label={t("components")} names={all} selected={selected} onChange={setSelected} />}
       {exists && <SafetyBackupField app={name} value={safety} onChange={setSafety} />}
+      {backup.status === "corrupt" && (
+        <Checkbox label={t("restore.allowDamaged")} checked={allowsDamaged} onCheckedChange={setAllowsDamaged} />
+      )}
       {owners.error && <Problem error={owners.error} />}
       {isKnown &&
         (exists ? (

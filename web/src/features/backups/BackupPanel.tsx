@@ -24,6 +24,7 @@ export function BackupPanel({ backup, actions, onClose }: { backup: Backup; acti
     { label: t("target"), value: backup.target },
     { label: t("created"), value: `${formatDateTime(backup.created_at)} · ${t(`causes.${backup.cause}`)}` },
     { label: t("actor"), value: backup.actor },
+    { label: t("checked"), value: backup.checked_at ? <RelativeTime time={backup.checked_at} /> : t("unchecked") },
     { label: t("verified"), value: backup.verified_at ? <RelativeTime time={backup.verified_at} /> : t("never") },
   ];
   return (

@@ -135,6 +135,7 @@ export function BackupsCard({ app }: { app?: string }) {
 function BackupCells({ backup, showsOwner, onOpen }: { backup: Backup; showsOwner: boolean; onOpen: () => void }) {
   const t = useT();
   const { failure, verified_at } = backup;
+  const checkedAt = verified_at ?? backup.checked_at;
   return (
     <>
       <Td>
@@ -153,9 +154,9 @@ function BackupCells({ backup, showsOwner, onOpen }: { backup: Backup; showsOwne
         {failure ? (
           <p className="mt-1 line-clamp-2 max-w-xs wrap-anywhere">{failure.message}</p>
         ) : (
-          verified_at && (
+          checkedAt && (
             <p className="mt-1">
-              {t("verified")} <RelativeTime time={verified_at} />
+              {t(verified_at ? "verified" : "checked")} <RelativeTime time={checkedAt} />
             </p>
           )
         )}

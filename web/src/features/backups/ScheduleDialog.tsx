@@ -23,15 +23,15 @@ export function ScheduleDialog({ schedule, all, onClose }: ScheduleDialogProps) 
   const [app, setApp] = useState(schedule?.app ?? "");
   const [form, setForm] = useState(() => buildForm(schedule));
   const change = (changes: Partial<typeof form>) => setForm({ ...form, ...changes });
-  const bind = (key: "hours" | "at" | (typeof RETENTION_RULES)[number]) => ({
+  const bind = (key: "hours" | "at" | "verifyDays" | (typeof RETENTION_RULES)[number]) => ({
     required: true,
     value: form[key],
     onChange: (event: { target: { value: string } }) => change({ [key]: event.target.value }),
   });
-  const { enabled, hours, at, target } = form;
+  const { enabled, hours, at, target, verifyDays } = form;
   async function save() {
     const retention = Object.fromEntries(RETENTION_RULES.map((rule) => [rule, Number(form[rule])]));
-    const body = { enabled, every_hours: Number(hours), at, target, retention };
+    const body = { enabled, every_hours: Number(hours), at, target, retention, verify_every_days: Number(verifyDays) };
     await api.PUT("/api/v1/backup-schedules/{app}", { params: { path: { app } }, body });
     toast.success(t("schedules.saved", { name: app }));
   }
@@ -46,6 +46,9 @@ export function ScheduleDialog({ schedule, all, onClose }: ScheduleDialogProps) 
       cli={[
         ...["backups", "schedule", app || "NAME", "--every", hours, "--at", at, "--target", target],
         ...RETENTION_RULES.flatMap((rule) => [`--keep-${rule}`, form[rule]]),
+        ...(Number(verifyDays) || all.some((each) => each.app === app && each.verify_every_days)
+          ? ["--verify-every", verifyDays]
+          : []),
         !enabled && "--off",
       ]}
       onConfirm={save}
@@ -71,6 +74,9 @@ export function ScheduleDialog({ schedule, all, onClose }: ScheduleDialogProps) 
         </Field>
       </div>
       <TargetField app={app} value={target} onChange={(name) => change({ target: name })} />
+      <Field label={t("schedules.verify")} hint={t("schedules.verifyHint")}>
+        <Input type="number" min={0} max={1000} {...bind("verifyDays")} />
+      </Field>
       <FieldSet label={t("schedules.retention")} hint={t("schedules.retentionHint")}>
         <div className="grid grid-cols-2 gap-4 sm:grid-cols-4">
           {RETENTION_RULES.map((rule) => (
@@ -91,6 +97,7 @@ function buildForm(schedule: Schedule | undefined) {
     hours: String(schedule?.every_hours ?? 24),
     at: schedule?.at ?? "02:00",
     target: schedule?.target ?? "local",
+    verifyDays: String(schedule?.verify_every_days ?? 0),
     last: String(last),
     daily: String(daily),
     weekly: String(weekly),
