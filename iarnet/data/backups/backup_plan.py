@@ -1,4 +1,4 @@
-"""What a backup consists of. Pure."""
+"""The plan of a backup: its dumps and volumes. Pure."""
 
 from collections.abc import Sequence
 from pathlib import PurePosixPath

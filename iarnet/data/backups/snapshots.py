@@ -127,7 +127,7 @@ class Snapshotter:
         freeze.has_held &= all((each.name, each.started_at) in starts.items() for each in writers)
 
     async def _list_writers(self, app: str, snapshot: Snapshot) -> list[Instance]:
-        """Return what runs and can write to the volumes. The provider is asked, because jobs have no record."""
+        """Return the running writers of the volumes. The provider is asked, because jobs have no record."""
         provider, keys = self.providers.get(snapshot.provider_id), {*snapshot.keys}
         writable = {h.instance.name: h.keys for h in await load_data_instances(self.store, self.catalog, app)}
         own = await provider.list_instances(self.owner, app)

@@ -1,4 +1,4 @@
-"""What the checks of restored data show about a backup, and when a schedule runs them. Pure."""
+"""The outcome of the checks of restored data, and their schedule. Pure."""
 
 from collections.abc import Iterable, Mapping
 from datetime import datetime, timedelta

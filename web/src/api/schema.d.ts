@@ -5959,6 +5959,7 @@ export interface components {
              *       "image_delivery": "transfer",
              *       "app_networks": true,
              *       "exec": true,
+             *       "freezing": false,
              *       "port_inspection": true,
              *       "port_forwarding": false,
              *       "gateway": false,
@@ -7447,11 +7448,14 @@ export interface components {
          *     Attributes:
          *         resource: Set if `app` is a managed resource.
          *         cause: Retention deletes only the backups with the cause `schedule`.
+         *         status: A `partial` backup lacks parts, or has an inconsistent one. What it has can be restored.
+         *         fallbacks: The servers whose files were copied because they or their dumps had failed.
          *         planned_parts: The number of parts without which it cannot succeed.
          *         node: The node that wrote it.
          *         repository_id: The ID of the restic repository; empty before anything was written.
-         *         failure: Why it failed, is corrupt, or could not be deleted yet.
-         *         verified_at: When it last passed a verification.
+         *         failure: Why it failed, is partial or corrupt, or could not be deleted yet.
+         *         checked_at: When all of it last matched its checksums, and no check failed.
+         *         verified_at: When the data of every component was last opened and checked by its own engine.
          *         run_id: The run of the workflow `change.APP`.
          */
         Backup: {
@@ -7484,7 +7488,7 @@ export interface components {
              * @default running
              * @enum {string}
              */
-            status: "running" | "succeeded" | "failed" | "corrupt" | "deleting";
+            status: "running" | "succeeded" | "partial" | "failed" | "corrupt" | "deleting";
             /**
              * Parts
              * @default []
@@ -7495,6 +7499,16 @@ export interface components {
              * @default 0
              */
             planned_parts: number;
+            /**
+             * Fallbacks
+             * @default []
+             */
+            fallbacks: string[];
+            /**
+             * Notes
+             * @default []
+             */
+            notes: string[];
             /**
              * Size Bytes
              * @description The size of all parts, before compression.
@@ -7524,6 +7538,8 @@ export interface components {
             created_at: string;
             /** Finished At */
             finished_at: string | null;
+            /** Checked At */
+            checked_at: string | null;
             /** Verified At */
             verified_at: string | null;
         };
@@ -7557,11 +7573,6 @@ export interface components {
              * @default []
              */
             components?: string[];
-            /**
-             * Stop
-             * @description Whether to stop a component while its volumes are copied. By default, only resources, databases, caches and queues are stopped. A component with a dump command is never stopped.
-             */
-            stop?: boolean | null;
         };
         /**
          * BackupPart
@@ -7569,7 +7580,8 @@ export interface components {
          *
          *     Attributes:
          *         volume: The key of the volume; empty for a dump.
-         *         is_consistent: False if files changed while they were copied.
+         *         is_consistent: False if the files may not be those of one point in time.
+         *         frozen_s: How long the volume's writers were frozen for it.
          *         secret_versions: The versions of the component's secrets at that time.
          */
         BackupPart: {
@@ -7588,6 +7600,11 @@ export interface components {
              * @default true
              */
             is_consistent: boolean;
+            /**
+             * Frozen S
+             * @default 0
+             */
+            frozen_s: number;
             /**
              * Secret Versions
              * @default {}
@@ -7650,10 +7667,11 @@ export interface components {
              */
             target: string;
             /**
-             * Stop
-             * @description As in a request for a backup.
+             * Verify Every Days
+             * @description The days between verifications, or 0 for none.
+             * @default 0
              */
-            stop: boolean | null;
+            verify_every_days: number;
             /**
              * @default {
              *       "last": 3,
@@ -12970,6 +12988,8 @@ export interface components {
          *
          *     `path` is where the component mounts it. A cluster notes that on a claim that the helper creates, in order to
          *     recognize an image volume later. It may be empty for a declared volume, and for one that exists.
+         *
+         *     With `is_scratch`, the volume is always writable, and is created and deleted with the helper.
          */
         HelperVolume: {
             /** Key */
@@ -12979,6 +12999,11 @@ export interface components {
              * @default
              */
             path: string;
+            /**
+             * Is Scratch
+             * @default false
+             */
+            is_scratch: boolean;
         };
         /**
          * HostCpu
@@ -16039,6 +16064,7 @@ export interface components {
          *             because it has no registry. Unless by transfer, it implements `RegistryImages`.
          *         app_networks: It implements `AppNetworks`.
          *         exec: It implements `Exec`.
+         *         freezing: It implements `Freezing`.
          *         port_inspection: It implements `PortInspection`.
          *         port_forwarding: It implements `PortForwarding`.
          *         container_options: The fields of `ContainerOptions` that a component may set; null means all.
@@ -16122,6 +16148,11 @@ export interface components {
              * @default true
              */
             exec: boolean;
+            /**
+             * Freezing
+             * @default false
+             */
+            freezing: boolean;
             /**
              * Port Inspection
              * @default true
@@ -16409,6 +16440,7 @@ export interface components {
              *       "image_delivery": "transfer",
              *       "app_networks": true,
              *       "exec": true,
+             *       "freezing": false,
              *       "port_inspection": true,
              *       "port_forwarding": false,
              *       "gateway": false,
@@ -17985,6 +18017,11 @@ export interface components {
             /** Safety Backup */
             safety_backup: string | null;
             /**
+             * Allow Damaged
+             * @default false
+             */
+            allow_damaged: boolean;
+            /**
              * Status
              * @default running
              * @enum {string}
@@ -18044,10 +18081,10 @@ export interface components {
         };
         /**
          * RestoreCheck
-         * @description How far a component's data was verified.
+         * @description How far a component's data was checked. Only `sqlite` and `health` count as verified.
          *
-         *     `checksum`: it was read and is unchanged. `files`: it was also extracted into scratch volumes. `health`: a scratch
-         *     instance also became healthy with it.
+         *     `checksum`: it was read and is unchanged. `files`: it was also extracted into scratch volumes. `sqlite`: its
+         *     SQLite databases also passed `integrity_check`. `damaged`: one did not. `health`: a scratch instance was healthy.
          */
         RestoreCheck: {
             /**
@@ -18059,7 +18096,7 @@ export interface components {
              * Level
              * @enum {string}
              */
-            level: "checksum" | "files" | "health";
+            level: "checksum" | "files" | "sqlite" | "health" | "damaged";
         };
         /**
          * RestoreList
@@ -18091,6 +18128,12 @@ export interface components {
              * @default false
              */
             replace?: boolean;
+            /**
+             * Allow Damaged
+             * @description Also restore damaged SQLite databases.
+             * @default false
+             */
+            allow_damaged?: boolean;
             /**
              * Safety Backup
              * @description The target for a backup of the data that is replaced, or `none` to discard that data. By default, the first that works of the schedule's target, `local` and the target of the restored backup.
@@ -19152,10 +19195,11 @@ export interface components {
              */
             target?: string;
             /**
-             * Stop
-             * @description As in a request for a backup.
+             * Verify Every Days
+             * @description The days between verifications, or 0 for none.
+             * @default 0
              */
-            stop?: boolean | null;
+            verify_every_days?: number;
             /**
              * @default {
              *       "last": 3,
