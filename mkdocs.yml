@@ -111,6 +111,7 @@ nav:
           - how-to/trace-requests.md
           - how-to/trace-a-deployment.md
       - Maintain:
+          - how-to/recover-an-application.md
           - how-to/back-up-a-node.md
           - how-to/drain-a-provider.md
           - how-to/adopt-an-application.md

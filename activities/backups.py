@@ -7,12 +7,12 @@ from activities.forced_kill import record_forced_kill
 from activities.heartbeat import auto_heartbeat
 from activities.instance_locks import InstanceLocks
 from iarnet.data.backups.backup_plan import apply_plan, plan_backup
+from iarnet.data.backups.bound_resources import plan_resource_backups
 from iarnet.data.backups.inventory import load_data_instances
 from iarnet.data.backups.plans import build_backup
 from iarnet.data.backups.records import finish_backup
 from iarnet.data.backups.retention import select_expired
 from iarnet.data.backups.snapshots import Snapshotter
-from iarnet.data.backups.targets import BackupTargets
 from iarnet.data.backups.verification import select_due_backup
 from iarnet.data.backups.writer import BackupWriter
 from iarnet.data.resources.catalog import ResourceCatalog
@@ -29,7 +29,6 @@ from iarnet.models.backup import (
     SavePartInput,
     Snapshot,
 )
-from iarnet.models.backup_target import OpenTargetRequest
 from iarnet.monitoring.expected_events import ExpectEvents
 from iarnet.providers.base import Providers
 from iarnet.runtime import fault_injection
@@ -39,20 +38,18 @@ from iarnet.traffic.gateway.base import Gateways
 
 
 class BackupActivities:
-    """Activities of `BackupApp`, `ScheduledBackup` and `OpenBackupTarget`."""
+    """Activities of `BackupApp` and `ScheduledBackup`."""
 
     def __init__(
         self,
         store: Store,
         providers: Providers,
-        targets: BackupTargets,
         writer: BackupWriter,
         catalog: ResourceCatalog,
         clock: Clock,
     ) -> None:
         self._store = store
         self._providers = providers
-        self._targets = targets
         self._writer = writer
         self._catalog = catalog
         self._clock = clock
@@ -62,12 +59,13 @@ class BackupActivities:
     @activity.defn
     async def begin_backup(self, begin: BeginBackupInput) -> BackupPlan:
         """Check a request, record its backup, and return its parts."""
-        if begin.request.cause == "schedule":  # a copy of an outdated volume would displace good backups
+        if begin.request.cause in ("schedule", "binding"):  # an outdated volume would displace good backups
             await check_automatic_change(self._store, self._providers, begin.request.app, self._clock)
         run_id = activity.info().workflow_run_id or ""
         backup = await build_backup(self._store, begin.request, run_id=run_id, actor=begin.actor, now=self._clock())
         instances = await load_data_instances(self._store, self._catalog, backup.app)
-        plan = plan_backup(backup.id, instances, begin.request)
+        resources = await plan_resource_backups(self._store, backup, begin.request)
+        plan = plan_backup(backup.id, instances, begin.request, resources)
         await self._store.backups.add(apply_plan(backup, plan, instances))
         return plan
 
@@ -110,7 +108,7 @@ class BackupActivities:
         """Return the verification that is due by an application's schedule, or None."""
         for schedule in await self._store.backup_policies.list_schedules(app=app):
             backups = await self._store.backups.list_backups(frozenset({schedule.project}), app=app)
-            if backup := select_due_backup(backups, schedule):
+            if backup := select_due_backup([each for each in backups if not each.is_imported], schedule):
                 return RestoreRequest(app=app, backup_id=backup.id, verify_only=True)
         return None
 
@@ -128,13 +126,6 @@ class BackupActivities:
                     await self._store.backups.begin_deletion(backup.id)
                 except (Conflict, NotFound) as error:
                     activity.logger.info("backup %s not expired: %s", backup.id, error.message)
-
-    @activity.defn
-    async def open_backup_target(self, request: OpenTargetRequest) -> None:
-        """Open a target's repository, or initialize it, and record its ID."""
-        async with auto_heartbeat():
-            _, repository_id = await self._targets.open_for_writing(request.project, request.name)
-            await self._store.backup_policies.set_repository_id(request.project, request.name, repository_id)
 
 
 class SnapshotActivities:

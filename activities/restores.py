@@ -6,6 +6,8 @@ from temporalio import activity
 
 from activities.heartbeat import auto_heartbeat
 from activities.instance_locks import InstanceLocks
+from iarnet.apps.recreation.recreator import needs_recreation
+from iarnet.data.backups.bound_resources import describe_kept_resources
 from iarnet.data.backups.inventory import load_data_instances
 from iarnet.data.backups.plans import build_backup, check_restore
 from iarnet.data.backups.records import finish_restore
@@ -52,16 +54,19 @@ class RestoreActivities:
         backup = await check_restore(self._store, request)
         # The restore of an upgrade is already part of a deployment.
         may_start = not (request.verify_only or await self._store.deployments.find_by_run(run_id))
-        deployment = await plan_start(self._store, self._catalog, backup, request) if may_start else None
+        is_missing = may_start and await needs_recreation(self._store, backup, request.app)
+        in_place = may_start and not is_missing
+        deployment = await plan_start(self._store, self._catalog, backup, request) if in_place else None
         restore = Restore(
             id=derive_record_id(run_id),
             backup_id=request.backup_id,
             app=request.app,
             verify_only=request.verify_only,
-            starts_app=deployment is not None,
+            starts_app=is_missing or deployment is not None,
+            notes=await describe_kept_resources(self._store, backup, request) if in_place else (),
             safety_backup=request.safety_backup,
             allow_damaged=request.allow_damaged,
-            step="deploying" if deployment else "verifying",
+            step="deploying" if is_missing or deployment else "verifying",
             actor=begin.actor,
             run_id=run_id,
             created_at=self._clock(),
@@ -69,6 +74,7 @@ class RestoreActivities:
         await self._store.backups.add_restore(restore)
         return RestorePlan(
             id=restore.id,
+            is_missing=is_missing,
             deployment=deployment,
             components=tuple(sorted({part.component for part in request.select_parts(backup).values()})),
             is_stopped=not await self._store.instances.list(app=request.app),

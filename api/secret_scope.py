@@ -14,11 +14,10 @@ from iarnet.models.access import Principal
 from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.secrets.base import (
     credential_secret_name,
-    find_secret_app,
-    is_node_secret,
     qualify_secret_name,
     split_secret_name,
 )
+from iarnet.store.secret_projects import find_secret_projects
 
 _Name = TypeVar("_Name", str, str | None)
 
@@ -38,7 +37,10 @@ class SecretScope:
             Forbidden: The name is the node's, or is below an application that the project does not have.
         """
         stored = qualify_secret_name(self.project, name)
-        if self._is_administrator or (await self._find_projects([stored]))[stored] == self.project:
+        if (
+            self._is_administrator
+            or (await find_secret_projects(self.context.store, [stored]))[stored] == self.project
+        ):
             return stored
         raise Forbidden(
             f"The secret name {name!r} is reserved, and using it needs the permission node.manage_secrets.",
@@ -67,27 +69,13 @@ class SecretScope:
     async def list_names(self) -> list[str]:
         """Return the project's secret names, sorted. In the default project, an administrator gets the node's too."""
         owners = {self.project, *([None] if self._is_administrator and self.project == DEFAULT_PROJECT else [])}
-        found = await self._find_projects(await self.context.secrets.names())
+        found = await find_secret_projects(self.context.store, await self.context.secrets.names())
         names = (split_secret_name(stored)[1] for stored, project in found.items() if project in owners)
         return sorted(name for name in names if not name.startswith("@"))
 
     @property
     def _is_administrator(self) -> bool:
         return self.principal.is_allowed("node.manage_secrets")
-
-    async def _find_projects(self, names: list[str]) -> dict[str, str | None]:
-        """Return the project of each stored name, or None if it is the node's."""
-        store = self.context.store
-        apps = await store.projects.map_app_names() if any(map(find_secret_app, names)) else {}
-        of_providers = {name for each in await store.providers.list_registrations() for name in each.secrets.values()}
-
-        def find(stored: str) -> str | None:
-            if is_node_secret(stored) or stored in of_providers:
-                return None
-            app = find_secret_app(stored)
-            return split_secret_name(stored)[0] if app is None else apps.get(app)
-
-        return {stored: find(stored) for stored in names}
 
 
 async def _get_secret_scope(context: ContextDep, principal: PrincipalDep, project: ProjectDep) -> SecretScope:

@@ -34,7 +34,8 @@ IarnetError
 ├── AuthorityError 502
 │   └── AuthorityUnavailable 503, AuthorityRefused 422, RateLimited 429
 ├── BackupError 502
-│   └── BackupTargetUnavailable 503 (retryable), BackupTargetFull 507, WrongBackupKey 422, BackupCorrupt 422
+│   └── BackupTargetUnavailable 503 (retryable), BackupTargetFull 507, WrongBackupKey 422, BackupCorrupt 422,
+│       BackupTooNew 422
 ├── DeliveryFailed 502
 ├── DiscoveryFailed 502 (retryable)
 ├── IdentityProviderError 502
@@ -451,6 +452,12 @@ class BackupTargetFull(BackupError):
 
 class WrongBackupKey(BackupError):
     """The key does not open the repository of a backup target."""
+
+    status = 422
+
+
+class BackupTooNew(BackupError):
+    """A backup was made by a newer version."""
 
     status = 422
 

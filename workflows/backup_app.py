@@ -13,6 +13,7 @@ from iarnet.models.change_lock import change_workflow_id
 from iarnet.models.deployment import DeploymentFailure
 from workflows.change.backup_steps import BackupSteps
 from workflows.change.data_steps import DataSteps
+from workflows.change.manifest_steps import back_up_resources, save_manifest
 from workflows.runtime.actor import get_run_actor
 from workflows.runtime.cancellation import shield_from_cancel
 from workflows.runtime.interceptor import single_input_workflow_init
@@ -35,7 +36,10 @@ class BackupApp:
         require_workflow_id(change_workflow_id(request.app))
         set_search_attributes(app=request.app)
         plan = await shield_from_cancel(self._begin(request))
-        failure = await self._groups.save_groups(plan)
+        # Databases come first, so that the files which their records name are in the backup.
+        failure = await back_up_resources(plan)
+        failure = await self._groups.save_groups(plan) or failure
+        failure = await save_manifest(self._steps, plan.id, failure)
         return await shield_from_cancel(self._conclude(plan, failure))
 
     @workflow.query

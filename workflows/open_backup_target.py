@@ -2,7 +2,7 @@
 
 from temporalio import workflow
 
-from activities.backups import BackupActivities
+from activities.manifests import ManifestActivities
 from activities.node_selection import NodeSelectionActivities
 from activities.options import LOCAL_ACTIVITY_OPTIONS, OPEN_TARGET_OPTIONS, node_task_queue
 from iarnet.models.backup_target import OpenTargetRequest
@@ -12,7 +12,7 @@ from workflows.runtime.workflow_id import require_workflow_id
 
 @workflow.defn
 class OpenBackupTarget:
-    """Workflow that checks a new target from a node that makes backups, and initializes its repository."""
+    """Workflow that lists the backups in a target, from a node that makes backups. It initializes a new one."""
 
     @workflow.run
     async def run(self, request: OpenTargetRequest) -> None:
@@ -23,7 +23,7 @@ class OpenBackupTarget:
         )
         await execute_on_node(
             node_task_queue(node),
-            BackupActivities.open_backup_target,
+            ManifestActivities.open_backup_target,
             request,
             summary=f"open {request.name}",
             options=OPEN_TARGET_OPTIONS,

@@ -13,6 +13,7 @@ from iarnet.models.backup import (
     BackupPlan,
     BeginRestoreInput,
     FinishInput,
+    ManifestInput,
     ReplacementInput,
     ReplacementPlan,
     RestorePlan,
@@ -25,6 +26,7 @@ from iarnet.models.backup import (
 from iarnet.models.change_lock import change_workflow_id
 from iarnet.models.deployment import DeploymentFailure
 from workflows.change.data_steps import DataSteps, capture_failure
+from workflows.change.manifest_steps import recreate_app, save_manifest, verify_manifest
 from workflows.change.restore_saga import RestoreSaga
 from workflows.runtime.actor import get_run_actor
 from workflows.runtime.cancellation import ignore_cancellation, raise_if_cancelled, shield_from_cancel
@@ -59,7 +61,10 @@ class RestoreBackup:
         require_workflow_id(change_workflow_id(request.app))
         set_search_attributes(app=request.app)
         plan = await shield_from_cancel(self._begin())
-        failure = await (self._restore_and_start(plan) if plan.deployment else self._restore(plan.id))
+        if plan.is_missing:
+            failure = await self._recreate(plan)
+        else:
+            failure = await (self._restore_and_start(plan) if plan.deployment else self._restore(plan.id))
         return await shield_from_cancel(self._conclude(plan.id, failure))
 
     @workflow.query
@@ -72,6 +77,14 @@ class RestoreBackup:
         return await workflow.execute_local_activity_method(
             RestoreActivities.begin_restore, begin, **LOCAL_ACTIVITY_OPTIONS
         )
+
+    async def _recreate(self, plan: RestorePlan) -> DeploymentFailure | None:
+        async def record() -> None:
+            nonlocal plan
+            deployment = await recreate_app(self._steps, ManifestInput(restore_id=plan.id, request=self._request))
+            plan = plan.model_copy(update={"deployment": deployment})
+
+        return await capture_failure(record()) or await self._restore_and_start(plan)
 
     async def _restore_and_start(self, plan: RestorePlan) -> DeploymentFailure | None:
         def explain(failure: DeploymentFailure) -> DeploymentFailure:
@@ -98,6 +111,8 @@ class RestoreBackup:
             stage = StageUnitInput(restore_id=id, unit=unit)
             volumes += await steps.execute(RestoreActivities.stage_restore, stage, f"{unit.component}: verify")
         raise_if_cancelled()
+        if self._request.verify_only:
+            await verify_manifest(steps, ManifestInput(restore_id=id, request=self._request))
         if not volumes:
             return
         staged = ReplacementInput(restore_id=id, volumes=tuple(volumes))
@@ -179,6 +194,8 @@ class RestoreBackup:
         await steps.execute(RestoreActivities.revert_volumes, plan.replacement, "revert the data", _ROLLBACK_OPTIONS)
 
     async def _conclude(self, id: str, failure: DeploymentFailure | None) -> RestoreResult:
+        if self._safety_backup_id:  # only now, because the instances were stopped for it
+            await save_manifest(self._steps, self._safety_backup_id, None)
         result = await workflow.execute_local_activity_method(
             RestoreActivities.finish_restore, FinishInput(id=id, failure=failure), **FINISH_CHANGE_OPTIONS
         )

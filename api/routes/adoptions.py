@@ -8,10 +8,9 @@ from pydantic import ConfigDict
 from api.deps import ContextDep, RunsDep, StarterDep
 from api.errors import error_responses
 from api.permissions import ProjectDep, require
-from api.schemas.requests import PlainText
 from iarnet.errors import AlreadyExists, Conflict, NotFound, PrerequisiteMissing, StoreUnavailable
 from iarnet.federation.adoption.adoption import AdoptionService
-from iarnet.models.base import AppName, Value
+from iarnet.models.base import AppName, PlainText, Value
 from iarnet.models.control import AdoptableApp, AdoptRequest, AdoptResult
 
 router = APIRouter(prefix="/api/v1/adoptions", tags=["network"])

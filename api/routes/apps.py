@@ -9,7 +9,7 @@ from api.deps import ContextDep, StarterDep
 from api.errors import error_responses
 from api.permissions import VisibleProjectsDep, authorize_resource, require
 from api.runs.starter import RUN_EXAMPLE, RunAccepted, WorkflowStarter
-from api.schemas.requests import MAX_ID, AppPatch, CreateAppBody, PlainText, derive_name
+from api.schemas.requests import MAX_ID, AppPatch, CreateAppBody, derive_name
 from api.secret_scope import SecretScopeDep
 from api.validation.git_sources import resolve_git_source
 from api.validation.resource_apps import require_ordinary_app
@@ -26,7 +26,7 @@ from iarnet.errors import (
 )
 from iarnet.models.access import Principal, Resource
 from iarnet.models.app import App, AppStatus
-from iarnet.models.base import AppName, Value
+from iarnet.models.base import AppName, PlainText, Value
 from iarnet.models.source import GitSource
 from iarnet.models.workflow_io import ChangeRequest, ImportRequest
 from iarnet.runtime import fault_injection

@@ -12,7 +12,7 @@ from api.access import authorize
 from api.deps import ContextDep, RunsDep, StarterDep
 from api.errors import error_responses
 from api.permissions import PrincipalDep, ProjectDep, VisibleProjectsDep, require
-from api.schemas.requests import PlainText, SecretName
+from api.schemas.requests import SecretName
 from api.secret_scope import SecretScope, SecretScopeDep
 from iarnet.data.backups.targets import build_local_target
 from iarnet.errors import (
@@ -29,7 +29,7 @@ from iarnet.errors import (
 )
 from iarnet.models.access import Principal, Resource
 from iarnet.models.backup_target import LOCAL_TARGET, BackupTarget, OpenTargetRequest, TargetName
-from iarnet.models.base import Value
+from iarnet.models.base import PlainText, Value
 
 router = APIRouter(prefix="/api/v1/backup-targets", tags=["backups"])
 
@@ -109,7 +109,8 @@ async def add_target(
 ) -> BackupTarget:
     """Open the restic repository at a location, or create one, and store the target if that works.
 
-    A directory, an HTTP URL and a private address also need the permission `node.store_backups`.
+    The backups in it are then listed. A directory, an HTTP URL and a private address also need the permission
+    `node.store_backups`.
     """
     policies, target = context.store.backup_policies, await _build_target(body, principal, scope)
     key = await context.secrets.get(await scope.require(body.key_secret)) if body.key_secret else None
@@ -126,6 +127,25 @@ async def add_target(
     return await policies.get_target(target.project, target.name)
 
 
+@router.post(
+    "/scan",
+    operation_id="scanBackupTargets",
+    summary="Find the backups of other nodes",
+    status_code=204,
+    responses=error_responses(NotFound, InvalidUrl, *_OPEN_ERRORS),
+    dependencies=[require("backup.create", "backup_target")],
+)
+async def scan_targets(context: ContextDep, projects: VisibleProjectsDep, starter: StarterDep, runs: RunsDep) -> None:
+    """Bring the list of backups up to date with the added targets now. The node also does so every 15 minutes."""
+    started = [
+        await starter.open_backup_target(OpenTargetRequest(project=each.project, name=each.name), is_new=False)
+        for each in await context.store.backup_policies.list_targets(projects)
+        if each.repository_id
+    ]
+    for run in started:
+        await runs.result(run.workflow_id, run.run_id, type(None))
+
+
 @router.delete(
     "/{target}",
     operation_id="removeBackupTarget",
@@ -135,7 +155,7 @@ async def add_target(
     dependencies=[require("backup.manage_targets", "backup_target")],
 )
 async def remove_target(target: TargetName, context: ContextDep, project: ProjectDep) -> None:
-    """Remove a target that holds no backup. Its repository stays, and so does its key, for a target of that name."""
+    """Remove a target that holds only imported backups. Its repository and key stay, for a target of that name."""
     if target == LOCAL_TARGET:
         hint = "Its place is the setting backups.directory."
         raise Conflict(f"The target {LOCAL_TARGET} cannot be removed.", where=target, hint=hint)

@@ -10,13 +10,16 @@ from api.deps import ContextDep, StarterDep
 from api.errors import error_responses
 from api.permissions import AccessDep, VisibleProjectsDep, authorize_resource, require
 from api.runs.starter import RunAccepted, WorkflowStarter
+from iarnet.apps.recreation.resources import create_resource_like
 from iarnet.data.backups.backup_plan import plan_backup
+from iarnet.data.backups.bound_resources import describe_kept_resources, list_resource_backups, plan_resource_backups
 from iarnet.data.backups.inventory import load_data_instances
 from iarnet.data.backups.plans import build_backup, check_restore
 from iarnet.data.backups.restore_plan import plan_start
-from iarnet.data.resources.creation import build_resource, create_resource
 from iarnet.errors import (
     AlreadyExists,
+    BackupCorrupt,
+    BackupTooNew,
     ChangeInProgress,
     ConfirmationRequired,
     Conflict,
@@ -25,7 +28,7 @@ from iarnet.errors import (
     NotFound,
     PrerequisiteMissing,
 )
-from iarnet.models.access import Resource
+from iarnet.models.access import ACTION_RULES, Resource
 from iarnet.models.backup import (
     BACKUP_ID_PATTERN,
     BACKUP_WORKFLOW,
@@ -36,16 +39,26 @@ from iarnet.models.backup import (
     BackupRequest,
     Restore,
     RestoreRequest,
+    build_undescribed_app_error,
     derive_record_id,
     require_no_verification,
 )
 from iarnet.models.backup_target import TargetName
 from iarnet.models.base import AppName, ComponentName, StrictBoolean, Value
+from iarnet.models.workload import is_task_app
 
 router = APIRouter(prefix="/api/v1", tags=["backups"])
 
 BackupIdPath = Annotated[str, Path(pattern=BACKUP_ID_PATTERN, examples=["3f9c1a7be204"])]
-_START_ERRORS = (NotFound, Conflict, ChangeInProgress, InvalidComponent, PrerequisiteMissing)
+_START_ERRORS = (
+    BackupCorrupt,
+    BackupTooNew,
+    NotFound,
+    Conflict,
+    ChangeInProgress,
+    InvalidComponent,
+    PrerequisiteMissing,
+)
 
 
 class BackupList(Value):
@@ -73,8 +86,8 @@ class RestoreOptions(Value):
 
     into: AppName | None = Field(
         default=None,
-        description="The application or resource that gets the data; by default the one that it came from. For the "
-        "backup of a resource, an unused name creates a resource with the same type and settings.",
+        description="The application or resource that gets the data; by default the one that it came from. An "
+        "unused name is created from the backup.",
     )
     components: tuple[ComponentName, ...] = Field(default=(), max_length=100, description="By default, all.")
     replace: StrictBoolean = Field(default=False, description="Confirms that existing data is replaced.")
@@ -116,7 +129,8 @@ async def create_backup(
     await access.authorize("app", body.app)
     store, request = context.store, BackupRequest(**dict(body))
     checked = await build_backup(store, request, run_id="0" * 12, actor=starter.actor, now=context.clock())
-    plan_backup(checked.id, await load_data_instances(store, context.resource_catalog, body.app), request)
+    resources = await plan_resource_backups(store, checked, request)
+    plan_backup(checked.id, await load_data_instances(store, context.resource_catalog, body.app), request, resources)
     run = await starter.start_locked(BACKUP_WORKFLOW, request, body.app, "backup")
     return BackupRunAccepted(id=derive_record_id(run.run_id), app=body.app, run=run)
 
@@ -149,7 +163,8 @@ async def delete_backup(
     """Mark a backup for deletion. It is listed as `deleting` until its data has been removed from the target."""
     backup = await context.store.backups.begin_deletion(backup_id)
     if record_only:
-        await context.store.backups.delete(backup_id)
+        for each in (backup, *await list_resource_backups(context.store, backup)):
+            await context.store.backups.delete(each.id)
     return backup
 
 
@@ -191,7 +206,8 @@ async def restore_backup(
 ) -> BackupRunAccepted:
     """Verify a backup, back up the current data, and replace it. The backup stays within its project.
 
-    An application that is not running is started. Creating a resource also needs the permission `resource.create`.
+    An application that is not running is started. One that is missing is created with the backup's configuration,
+    secrets and bound resources, which needs the same permissions as setting them. Its triggers stay paused.
     """
     store = context.store
     backup = await store.backups.get(backup_id)
@@ -199,18 +215,25 @@ async def restore_backup(
     request = RestoreRequest(
         app=body.into or backup.app,
         backup_id=backup_id,
+        denied_actions=tuple(each for each in ACTION_RULES if not starter.principal.is_allowed(each, backup.project)),
         components=body.components,
         safety_backup=body.safety_backup,
         allow_damaged=body.allow_damaged,
     )
     projects, name = frozenset({backup.project}), request.app
     is_app = any(each.name == name for each in await store.apps.list(projects))
-    if not (is_app or any(each.name == name for each in await store.resources.list_resources(projects))):
+    if exists := is_app or any(each.name == name for each in await store.resources.list_resources(projects)):
+        await check_restore(store, request)
+        await describe_kept_resources(store, backup, request)
+        await plan_start(store, context.resource_catalog, backup, request)
+    elif backup.resource:
         await authorize_resource(http_request, "resource.create", Resource(kind="backup", name=backup_id))
-        return await _restore_as_new(context, starter, backup, request)
-    await check_restore(store, request)
-    await plan_start(store, context.resource_catalog, backup, request)
-    if not body.replace:
+        return await _restore_as_new(context, starter, backup, request, replace=body.replace)
+    else:
+        await authorize_resource(http_request, "app.create", Resource(kind="backup", name=backup_id))
+        await _claim_name(context, backup, name)
+        await check_restore(store, request)
+    if not body.replace and (exists or await store.volumes.list(name)):
         hint = "Confirm with --yes (API: `replace`), or restore under a new name with --as."
         raise ConfirmationRequired(f"This replaces the data of {name}.", where=name, hint=hint)
     return await _start_restore(starter, request)
@@ -230,28 +253,23 @@ async def list_restores(
     return RestoreList(restores=await context.store.backups.list_restores(projects, backup_id=backup))
 
 
+async def _claim_name(context: ApiContext, backup: Backup, name: str) -> None:
+    if not backup.manifest or is_task_app(name):
+        raise build_undescribed_app_error(backup, name)
+    try:
+        await context.store.projects.claim_app_name(name, backup.project)
+    except AlreadyExists as error:
+        raise AlreadyExists(error.message, where=name, hint="Choose another name with --as.") from error
+
+
 async def _restore_as_new(
-    context: ApiContext, starter: WorkflowStarter, backup: Backup, request: RestoreRequest
+    context: ApiContext, starter: WorkflowStarter, backup: Backup, request: RestoreRequest, *, replace: bool
 ) -> BackupRunAccepted:
     """Store a resource like the backup's origin, and start the restore, which deploys it."""
-    store, name, origin = context.store, request.app, backup.resource
-    if origin is None:
-        hint = f"Deploy the same repository with `--name {name}` first, then restore the backup into it."
-        raise NotFound(f"Project {backup.project} has no application {name}.", where=name, hint=hint)
-    resource = build_resource(
-        context.resource_catalog,
-        name,
-        origin.type,
-        origin.settings,
-        project=backup.project,
-        actor=starter.actor,
-        now=context.clock(),
+    store, name = context.store, request.app
+    await create_resource_like(
+        store, context.resource_catalog, backup, name, actor=starter.actor, now=context.clock(), replace_data=replace
     )
-    try:
-        await create_resource(store, resource)
-    except ConfirmationRequired as error:
-        hint = f"Choose another name with --as, or delete the volumes that `iarnet volumes ls {name}` lists."
-        raise Conflict(error.message, where=name, hint=hint) from error
     try:
         await check_restore(store, request)
         return await _start_restore(starter, request)

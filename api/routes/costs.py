@@ -9,9 +9,8 @@ from pydantic import AwareDatetime
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import PrincipalDep, SelectedProjectDep, VisibleProjectsDep, require
-from api.schemas.requests import PlainText
 from iarnet.errors import NotFound
-from iarnet.models.base import Value
+from iarnet.models.base import PlainText, Value
 from iarnet.models.cost import CostGrouping, UsageFilter
 from iarnet.monitoring.metering.advice import CostAdviceList, list_advice
 from iarnet.monitoring.metering.csv_export import format_csv

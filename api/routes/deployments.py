@@ -9,11 +9,11 @@ from pydantic import Field
 from api.deps import ContextDep, RunsDep
 from api.errors import error_responses
 from api.permissions import MayConfigureDep, VisibleProjectsDep, require
-from api.schemas.requests import MAX_ID, PlainText
+from api.schemas.requests import MAX_ID
 from api.views.configuration_masks import mask_change, mask_plan, mask_revision
 from iarnet.errors import NotFound
 from iarnet.models.app import Revision
-from iarnet.models.base import AppName, ComponentName, Value
+from iarnet.models.base import AppName, ComponentName, PlainText, Value
 from iarnet.models.deployment import Deployment, DeploymentStatus
 from iarnet.models.instance import Instance
 from iarnet.models.plan import ChangeCause, Plan

@@ -120,7 +120,7 @@ async def remove_domain(host: DomainPathParam, context: ContextDep, write_lock: 
 
 async def _check_not_foreign(context: ApiContext, body: CreateDomainBody, taken: Iterable[Domain]) -> None:
     """Refuse a host that another project serves, also through a wildcard, because it would take that traffic."""
-    serving = {d.app for d in taken if d.host == body.host or (d.host[0] == "*" and body.host.endswith(d.host[1:]))}
+    serving = {d.app for d in taken if d.serves(body.host)}
     owners = await context.store.projects.find_projects("app", {body.app, *serving})
     if body.app in owners and len(set(owners.values())) > 1:
         message = f"Domain {body.host} already routes to {FOREIGN_APP}."

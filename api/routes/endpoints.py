@@ -17,7 +17,7 @@ from api.routes.gateway_updates import (
     apply_to_gateway,
     require_gateway,
 )
-from api.schemas.requests import CreateEndpointBody, EndpointBody, PlainText
+from api.schemas.requests import CreateEndpointBody, EndpointBody
 from api.validation.routes import (
     authorize_external_address,
     check_external_address,
@@ -32,7 +32,7 @@ from iarnet.errors import (
     InvalidComponent,
     NotFound,
 )
-from iarnet.models.base import Value
+from iarnet.models.base import PlainText, Value
 from iarnet.models.project import is_visible
 from iarnet.models.traffic import Endpoint, EndpointLoad
 from iarnet.store.base import Store

@@ -19,10 +19,11 @@ from api.views.environments import EnvironmentList, EnvironmentView, load_enviro
 from iarnet.apps.environments.previews import close_preview, open_preview
 from iarnet.apps.environments.promotions import find_base, load_promoted_revision, require_related
 from iarnet.errors import AlreadyExists, ChangeInProgress, Conflict, NotFound, PrerequisiteMissing, RefNotFound
-from iarnet.models.access import Action, Resource
+from iarnet.models.access import Resource
 from iarnet.models.app import Promotion
 from iarnet.models.base import STRICT_NUMBER, AppName, StrictBoolean, Timestamp, Value
 from iarnet.models.environment import (
+    DATABASE_ACTIONS,
     NamePatterns,
     PreviewDatabases,
     PreviewPolicy,
@@ -36,11 +37,6 @@ from iarnet.sources.url import validate_ref
 router = APIRouter(prefix="/api/v1/apps/{app}", tags=["environments"])
 
 _PreviewName = Annotated[AppName, Path(description="The preview's application.", examples=["shop-pr-12"])]
-_DATABASE_ACTIONS: dict[PreviewDatabases, tuple[Action, ...]] = {
-    "none": (),
-    "empty": ("resource.create", "resource.bind"),
-    "backup": ("resource.create", "resource.bind", "backup.restore"),
-}
 _CREATION_ERRORS = (NotFound, Conflict, AlreadyExists, PrerequisiteMissing)
 
 
@@ -262,7 +258,7 @@ async def delete_preview(
 
 
 async def _authorize_databases(request: Request, app: str, databases: PreviewDatabases) -> None:
-    for action in _DATABASE_ACTIONS[databases]:
+    for action in DATABASE_ACTIONS[databases]:
         await authorize_resource(request, action, Resource(kind="app", name=app))
 
 

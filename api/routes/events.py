@@ -11,11 +11,11 @@ from fastapi.sse import ServerSentEvent
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import AccessibleProjectsDep, require
-from api.schemas.requests import MAX_ID, PlainText
+from api.schemas.requests import MAX_ID
 from api.streaming.sse import sse_openapi_responses, sse_response
 from iarnet.errors import NotFound
 from iarnet.models.app import AppEvent
-from iarnet.models.base import AppName, ComponentName, Value
+from iarnet.models.base import AppName, ComponentName, PlainText, Value
 from iarnet.models.project import ProjectFilter
 
 router = APIRouter(prefix="/api/v1", tags=["events"])

@@ -10,11 +10,10 @@ from pydantic import Field
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import require
-from api.schemas.requests import PlainText
 from api.views import peers
 from iarnet.errors import Conflict, Forbidden, NodeUnreachable, NotFound, Unauthorized
 from iarnet.federation.groups.service import GroupService
-from iarnet.models.base import Value
+from iarnet.models.base import PlainText, Value
 from iarnet.models.group import DEFAULT_GROUP_MEMBERS, Group, GroupMember, GroupName, MemberLimit
 
 router = APIRouter(prefix="/api/v1/groups", tags=["groups"])

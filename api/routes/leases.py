@@ -7,10 +7,9 @@ from fastapi import APIRouter, Depends
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import PrincipalDep, require
-from api.schemas.requests import PlainText
 from iarnet.errors import Conflict, NotFound, ProviderError, StoreUnavailable
 from iarnet.federation.sharing.leases import LeaseService
-from iarnet.models.base import Value
+from iarnet.models.base import PlainText, Value
 from iarnet.models.sharing import PeerLeaseStatus
 
 router = APIRouter(prefix="/api/v1/leases", tags=["leases"])

@@ -12,13 +12,12 @@ from api.context import ApiContext
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import require
-from api.schemas.requests import PlainText
 from api.streaming.log_position import EPOCH, LogPosition
 from api.streaming.sse import sse_openapi_responses, sse_response
 from api.views.apps import load_app_records
 from api.views.logs import MAX_BUFFERED_TAIL, LogReader, LogSelection, MergedLog
 from iarnet.errors import InvalidInput, NotFound, ProviderUnavailable
-from iarnet.models.base import AppName, ComponentName, Value
+from iarnet.models.base import AppName, ComponentName, PlainText, Value
 from iarnet.models.instance import Instance
 from iarnet.store.base import Store
 

@@ -10,11 +10,10 @@ from api.deps import ContextDep, RunsDep, StarterDep
 from api.errors import error_responses
 from api.permissions import AccessDep, VisibleProjectsDep, require
 from api.runs.starter import RPC_TIMEOUT, RunAccepted
-from api.schemas.requests import PlainText
 from api.validation.reference_checks import require_no_rollout
 from iarnet.data.volumes.moves import load_move_state
 from iarnet.errors import ChangeInProgress, Conflict, NotFound, PrerequisiteMissing, ProviderError, VolumeUnavailable
-from iarnet.models.base import AppName, Value
+from iarnet.models.base import AppName, PlainText, Value
 from iarnet.models.change_lock import change_workflow_id
 from iarnet.models.move import Move, MoveId, MovePlan, MoveRequest, build_unknown_move_error, derive_move_id
 from iarnet.models.reconciliation import ProviderDriftReport, ReconcileRequest

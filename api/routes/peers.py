@@ -9,10 +9,9 @@ from pydantic import Field
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import require
-from api.schemas.requests import PlainText
 from api.views import peers as views
 from iarnet.errors import Conflict, Forbidden, NodeUnreachable, NotFound, Unauthorized
-from iarnet.models.base import Value
+from iarnet.models.base import PlainText, Value
 from iarnet.models.network import LIVE_STATUSES, Peer
 
 router = APIRouter(prefix="/api/v1", tags=["peers"])

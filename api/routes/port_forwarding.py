@@ -12,11 +12,10 @@ from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import require
 from api.routes.exec import select_running_instance
-from api.schemas.requests import PlainText
 from api.streaming.exec_websocket import close_websocket_with_error
 from api.streaming.tcp_websocket import relay_tcp_connection
 from iarnet.errors import Conflict, InvalidInput, NotFound, ProviderRefused, TooManyRequests
-from iarnet.models.base import AppName, ComponentName, Value
+from iarnet.models.base import AppName, ComponentName, PlainText, Value
 from iarnet.providers.capabilities import require_port_forwarding
 
 router = APIRouter(prefix="/api/v1/apps/{app}/components/{component}", tags=["logs"])

@@ -11,7 +11,6 @@ from api.permissions import PrincipalDep, VisibleAppsDep, VisibleProjectsDep, re
 from api.provider_registration import check_registration, edit_provider, register_provider, unregister_provider
 from api.runs.starter import RPC_TIMEOUT
 from api.schemas.providers import ComputeResource, ConnectionTest, ProviderChanges, WorkloadList
-from api.schemas.requests import PlainText
 from api.views import resources
 from api.views.drains import load_drain, load_drain_plan
 from iarnet.errors import (
@@ -23,7 +22,7 @@ from iarnet.errors import (
     ProviderRefused,
     ProviderUnavailable,
 )
-from iarnet.models.base import Value
+from iarnet.models.base import PlainText, Value
 from iarnet.models.drain import Drain, DrainMoveProgress, DrainMoves, DrainPlan, DrainRequest, drain_workflow_id
 from iarnet.models.peer_feed import DiscoveredProvider
 from iarnet.models.project import is_visible

@@ -50,6 +50,7 @@ class PushView(Value):
 
     `ref` is the branch or tag that it follows; empty means the default branch. `webhook_path` is null without a
     webhook, and `poll_interval_s` without polling. `secret` is returned only by the request that generates it.
+    After a restore from a backup, the settings are there but not `enabled`.
     """
 
     app: AppName
@@ -175,6 +176,9 @@ async def receive_webhook(app: AppName, request: Request, context: ContextDep) -
     except InvalidInput as error:
         await _record_rejection(context, app, host, error.message)
         raise
+    if trigger and trigger.is_paused:
+        message = f"Deploy on push is paused after a restore. Resume it with `iarnet push enable {app}`."
+        delivery = delivery.model_copy(update={"status": "ignored", "message": message})
     stored = await context.store.pushes.add_delivery(delivery)
     return DeliveryReceipt(id=stored.id, status=stored.status, is_duplicate=stored.duplicates > 0)
 
@@ -188,7 +192,7 @@ async def _record_rejection(context: ApiContext, app: str, host: GitHost, messag
 def _describe(app: App, trigger: PushTrigger | None) -> PushView:
     return PushView(
         app=app.name,
-        enabled=trigger is not None,
+        enabled=trigger is not None and not trigger.is_paused,
         ref=app.git.ref,
         webhook_path=f"{WEBHOOK_PATH}?app={app.name}" if trigger and trigger.webhook else None,
         poll_interval_s=trigger.poll_interval_s if trigger else None,

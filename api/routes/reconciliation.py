@@ -11,10 +11,10 @@ from api.errors import error_responses
 from api.permissions import PrincipalDep, require
 from api.runs.starter import WorkflowStarter
 from api.runs.status import WorkflowRunMonitor
-from api.schemas.requests import PlainText, ReconcileBody
+from api.schemas.requests import ReconcileBody
 from iarnet.errors import NotFound, PrerequisiteMissing, ProviderError
 from iarnet.models.access import Resource
-from iarnet.models.base import Value
+from iarnet.models.base import PlainText, Value
 from iarnet.models.provider import ProviderState
 from iarnet.models.reconciliation import ProviderDriftReport, ReconcileRequest
 from iarnet.store.interfaces.providers import ProviderRepository

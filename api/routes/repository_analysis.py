@@ -10,7 +10,7 @@ from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import require
 from api.schemas.analysis import AnalysisDocument
-from api.schemas.requests import PlainText, SecretName, VariablesBody
+from api.schemas.requests import SecretName, VariablesBody
 from api.secret_scope import SecretScopeDep
 from api.validation.git_sources import resolve_git_source
 from api.variables import split_variables
@@ -27,7 +27,7 @@ from iarnet.errors import (
     SourceError,
     SourceTooLarge,
 )
-from iarnet.models.base import Value
+from iarnet.models.base import PlainText, Value
 from iarnet.models.source import RemoteRefs
 from iarnet.models.variables import create_placeholder_references
 

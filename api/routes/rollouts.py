@@ -11,11 +11,10 @@ from api.context import ApiContext
 from api.deps import ContextDep, StarterDep
 from api.errors import error_responses
 from api.permissions import AccessDep, VisibleProjectsDep, require
-from api.schemas.requests import PlainText
 from api.views.rollouts import RolloutView, load_rollout_view
 from iarnet.apps.rollouts.lifecycle import abort_rollout, promote_rollout
 from iarnet.errors import Conflict, GatewayRefused, GatewayUnavailable, NotFound, PrerequisiteMissing
-from iarnet.models.base import AppName, StrictBoolean, Value
+from iarnet.models.base import AppName, PlainText, StrictBoolean, Value
 from iarnet.models.rollout import Rollout, RolloutId, build_unknown_rollout_error
 
 router = APIRouter(prefix="/api/v1/rollouts", tags=["rollouts"])

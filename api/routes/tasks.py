@@ -12,7 +12,6 @@ from api.deps import ContextDep
 from api.errors import error_responses
 from api.idempotency import IdempotencyKeyDep
 from api.permissions import PrincipalDep, ProjectDep, VisibleProjectsDep, require
-from api.schemas.requests import PlainText
 from api.streaming.sse import sse_openapi_responses, sse_response
 from iarnet.errors import (
     AlreadyExists,
@@ -24,7 +23,7 @@ from iarnet.errors import (
     QuotaExceeded,
 )
 from iarnet.models.access import Principal, Resource
-from iarnet.models.base import Value
+from iarnet.models.base import PlainText, Value
 from iarnet.models.project import is_visible
 from iarnet.models.task import MAX_LOG_PAGE_LINES, Task, TaskId, TaskLogLine, TaskSpec, TaskState, TaskSubmission
 from iarnet.scheduling.queue.task_queue import order_queue

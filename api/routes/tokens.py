@@ -10,13 +10,12 @@ from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import PrincipalDep, require
 from api.routes.auth import forbid_caching
-from api.schemas.requests import PlainText
 from iarnet.access.identity.api_tokens import create_api_token
 from iarnet.access.identity.opaque_tokens import ID_PATTERN
 from iarnet.access.identity.verifier import UserPrincipal
 from iarnet.errors import Conflict, NotFound
 from iarnet.models.access import Resource
-from iarnet.models.base import STRICT_NUMBER, StrictBoolean, Value
+from iarnet.models.base import STRICT_NUMBER, PlainText, StrictBoolean, Value
 from iarnet.models.user import Credential, TokenScope, UserName
 
 router = APIRouter(prefix="/api/v1", tags=["users"])

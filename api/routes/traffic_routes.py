@@ -14,7 +14,7 @@ from api.routes.gateway_updates import (
     ListedAppsDep,
     apply_to_gateway,
 )
-from api.schemas.requests import CreateRouteBody, PlainText, RouteBody
+from api.schemas.requests import CreateRouteBody, RouteBody
 from api.validation.routes import validate_route
 from api.views.apps import map_provider_hosts
 from api.views.traffic import RouteView, build_route_views
@@ -28,7 +28,7 @@ from iarnet.errors import (
     InvalidInput,
     NotFound,
 )
-from iarnet.models.base import Value
+from iarnet.models.base import PlainText, Value
 from iarnet.models.project import is_visible
 from iarnet.models.traffic import CircuitBreakerStatus, Route, Service
 from iarnet.store.base import Store

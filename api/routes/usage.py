@@ -8,7 +8,6 @@ from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import VisibleProjectsDep, require
 from api.routes.providers import get_provider
-from api.schemas.requests import PlainText
 from api.views.usage import (
     AppUsage,
     AppUsageList,
@@ -25,7 +24,7 @@ from api.views.usage import (
     load_current_usage,
 )
 from iarnet.errors import NotFound
-from iarnet.models.base import AppName
+from iarnet.models.base import AppName, PlainText
 from iarnet.models.usage import UsageRange
 
 router = APIRouter(prefix="/api/v1", tags=["usage"])

@@ -7,10 +7,9 @@ from api.context import ApiContext
 from api.deps import ContextDep, RunsDep, StarterDep
 from api.errors import error_responses
 from api.permissions import AccessDep, VisibleAppsDep, require
-from api.schemas.requests import PlainText
 from api.views.volumes import VolumeView, list_volume_views
 from iarnet.errors import ChangeInProgress, Conflict, NotFound, PrerequisiteMissing, ProviderError, VolumeUnavailable
-from iarnet.models.base import AppName, ComponentName, Value
+from iarnet.models.base import AppName, ComponentName, PlainText, Value
 from iarnet.models.project import is_visible
 from iarnet.models.reconciliation import ProviderDriftReport, ReconcileRequest
 from iarnet.models.volume import VolumeRecord

@@ -155,14 +155,15 @@ class WorkflowStarter:
         summary = f"prune {request.node}{' (dry run)' if request.dry_run else ''}"
         return await self._start_maintenance("Prune", request, f"prune.{secrets.token_hex(6)}", summary)
 
-    async def open_backup_target(self, request: OpenTargetRequest) -> RunAccepted:
-        """Start an `OpenBackupTarget` workflow. It replaces a run for an earlier target of that name."""
+    async def open_backup_target(self, request: OpenTargetRequest, *, is_new: bool = True) -> RunAccepted:
+        """Start an `OpenBackupTarget` workflow. A running one is joined, or for a new target, replaced."""
+        policy = WorkflowIDConflictPolicy
         handle = await self.client.start_workflow(
             "OpenBackupTarget",
             request,
             id=request.workflow_id,
             task_queue=self.task_queue,
-            id_conflict_policy=WorkflowIDConflictPolicy.TERMINATE_EXISTING,
+            id_conflict_policy=policy.TERMINATE_EXISTING if is_new else policy.USE_EXISTING,
             static_summary=f"open the backup target {request.name}",
             memo={ACTOR_MEMO_KEY: self.actor},
             rpc_timeout=RPC_TIMEOUT,

@@ -4,8 +4,7 @@ from typing import Annotated, Literal
 
 from pydantic import Field, StringConstraints
 
-from api.schemas.requests import PlainText
-from iarnet.models.base import Timestamp, Value
+from iarnet.models.base import PlainText, Timestamp, Value
 from iarnet.models.host import HostInfo
 from iarnet.models.provider import ProviderOrigin, ProviderType
 from iarnet.models.scheduler import StrictAttributes

@@ -15,18 +15,16 @@ from pydantic import (
 )
 
 from iarnet.errors import InvalidInput
-from iarnet.models.base import STRICT_NUMBER, AppName, ComponentName, StrictBoolean, Value
+from iarnet.models.base import STRICT_NUMBER, AppName, ComponentName, PlainText, StrictBoolean, Value
 from iarnet.models.domains import CertificateKind
 from iarnet.models.source import GitSource
-from iarnet.models.traffic import DomainName, RouteBackend
+from iarnet.models.traffic import DomainName, PortOrFirst, RouteSpec
 from iarnet.models.variables import VARIABLE_NAME_PATTERN
 from iarnet.models.workflow_io import FailurePolicy
 from iarnet.sources.url import parse_repository_url, validate_ref
 
 MAX_ID = 2**31 - 1
 _ORPHAN_VOLUMES = "Confirm that data may be left behind. Otherwise such a run fails with `ConfirmationRequired`."
-_NO_CONTROL_CHARACTERS = StringConstraints(pattern=r"^[^\x00-\x1f\x7f]*$", max_length=255)
-PlainText = Annotated[str, _NO_CONTROL_CHARACTERS]
 SecretName = Annotated[
     str,
     StringConstraints(pattern=r"^[A-Za-z0-9_.-]+(/[A-Za-z0-9_.-]+)*$", max_length=255),
@@ -56,9 +54,6 @@ SecretVariableMap = Annotated[
     Field(max_length=1000, examples=[{"DB_PASSWORD": "correct-horse"}], repr=False),
 ]
 EndpointWeight = Annotated[int, Field(ge=1, le=10_000, examples=[100]), STRICT_NUMBER]
-PortOrFirst = Annotated[int, Field(ge=0, le=65535), STRICT_NUMBER]
-HttpToken = Annotated[str, StringConstraints(pattern=r"^[A-Za-z0-9!#$%&'*+.^_`|~-]{1,128}$")]
-CookieValue = Annotated[str, StringConstraints(pattern=r"^[!-:<-~]*$", max_length=255)]
 
 
 def _normalize_domain(text: object) -> object:
@@ -262,7 +257,7 @@ class ReplayBody(Value):
     run_id: str | None = Field(default=None, pattern=r"^[A-Za-z0-9-]{1,64}$")
 
 
-class RouteBody(Value):
+class RouteBody(RouteSpec):
     """A route: requests to `component` that match all of `hosts`, `path`, `headers` and `cookies` go to `to`.
 
     `path` is a prefix of whole segments; the other conditions match exactly. `port` 0 selects the component's first
@@ -271,27 +266,6 @@ class RouteBody(Value):
     """
 
     app: AppName = Field(examples=["shop"])
-    component: ComponentName = Field(examples=["api"])
-    port: PortOrFirst = 0
-    hosts: tuple[DomainName, ...] = Field(default=(), max_length=20)
-    path: str = Field(default="/", pattern=r'^/[!-"$->@-~]*$', max_length=2000, examples=["/orders"])
-    headers: Annotated[dict[HttpToken, PlainText], Field(max_length=20)] = Field(
-        default={}, examples=[{"x-beta": "yes"}]
-    )
-    cookies: Annotated[dict[HttpToken, CookieValue], Field(max_length=20)] = {}
-    to: tuple[RouteBackend, ...] = Field(
-        min_length=1,
-        max_length=20,
-        examples=[[{"component": "api", "weight": 90}, {"component": "api-next", "weight": 10}]],
-    )
-    mirror: ComponentName | None = None
-    timeout_s: Annotated[float, Field(ge=0.001, le=86_400), STRICT_NUMBER] | None = Field(
-        default=None, description="Request timeout in seconds; null disables it."
-    )
-    retries: Annotated[int, Field(ge=0, le=10), STRICT_NUMBER] | None = Field(
-        default=None,
-        description="Maximum retries of a request that reached no backend; null retries for up to 30 s.",
-    )
 
 
 class CreateRouteBody(RouteBody):

@@ -1,11 +1,12 @@
 """Backups and restores, and the inputs of their workflows (decision 0189)."""
 
 from collections.abc import Iterable
-from typing import Annotated, Literal
+from typing import Annotated, Literal, Self
 
 from pydantic import Field, StringConstraints
 
-from iarnet.errors import ChangeInProgress, Conflict, NotFound
+from iarnet.errors import ChangeInProgress, Conflict, Forbidden, NotFound, error_from_details
+from iarnet.models.access import Action
 from iarnet.models.activity_io import RestartInput
 from iarnet.models.backup_target import TargetName
 from iarnet.models.base import AppName, ComponentName, Timestamp, Value, WorkflowRequest
@@ -20,7 +21,7 @@ RESTORE_WORKFLOW = "RestoreBackup"
 
 BACKUP_ID_PATTERN = r"^[0-9a-f]{12}$"
 BackupId = Annotated[str, StringConstraints(pattern=BACKUP_ID_PATTERN), Field(examples=["3f9c1a7be204"])]
-BackupCause = Literal["manual", "schedule", "upgrade", "restore"]
+BackupCause = Literal["manual", "schedule", "upgrade", "restore", "binding"]
 BackupStatus = Literal["running", "succeeded", "partial", "failed", "corrupt", "deleting"]
 CheckLevel = Literal["checksum", "files", "sqlite", "health", "damaged"]
 RestoreStep = Literal["deploying", "verifying", "saving", "replacing", "starting", "reverting"]
@@ -29,7 +30,7 @@ RestoreStep = Literal["deploying", "verifying", "saving", "replacing", "starting
 class StoredStream(Value):
     """A file in a restic snapshot. `restic dump SNAPSHOT /PATH` prints it."""
 
-    snapshot: str
+    snapshot: str = Field(pattern=r"^[0-9a-f]{1,64}$", examples=["4bba301e"])
     path: str
     size_bytes: int
     sha256: str
@@ -69,6 +70,9 @@ class Backup(Value):
         status: A `partial` backup lacks parts, or has an inconsistent one. What it has can be restored.
         fallbacks: The servers whose files were copied because they or their dumps had failed.
         planned_parts: The number of parts without which it cannot succeed.
+        parent_id: With the cause `binding`, the backup of the bound application, with which it is deleted.
+        manifest: The restic snapshot that describes it; empty until that is stored.
+        is_imported: It was found in its target, so it is deleted only on request.
         node: The node that wrote it.
         repository_id: The ID of the restic repository; empty before anything was written.
         failure: Why it failed, is partial or corrupt, or could not be deleted yet.
@@ -89,6 +93,9 @@ class Backup(Value):
     fallbacks: tuple[ComponentName, ...] = ()
     notes: tuple[str, ...] = ()
     size_bytes: int = Field(default=0, description="The size of all parts, before compression.")
+    parent_id: BackupId | None = None
+    manifest: str = ""
+    is_imported: bool = False
     node: str = ""
     repository_id: str = ""
     failure: DeploymentFailure | None = None
@@ -103,6 +110,10 @@ class Backup(Value):
     def tag(self) -> str:
         """The restic tag of its snapshots."""
         return f"backup={self.id}"
+
+    def belongs_to(self, parent: "Backup") -> bool:
+        """Return whether it is the backup of a bound resource that was made for `parent`."""
+        return (self.parent_id, self.project, self.is_imported) == (parent.id, parent.project, parent.is_imported)
 
     @property
     def is_whole(self) -> bool:
@@ -120,6 +131,8 @@ class Backup(Value):
 
     def require_complete(self) -> None:
         """Raise `Conflict` unless it has ended with parts to restore. A corrupt one may have been repaired since."""
+        if self.is_imported and self.status == "failed" and self.failure:
+            raise error_from_details(self.failure.model_dump())
         if self.status not in ("succeeded", "partial", "corrupt"):
             hint = f"Choose another one from `iarnet backups ls {self.app}`."
             raise Conflict(f"Backup {self.id} has the status {self.status}.", where=self.id, hint=hint)
@@ -191,6 +204,10 @@ class Restore(Value):
         """Whether the data of every checked component was opened by its own engine."""
         return bool(self.checks) and all(check.level in ("sqlite", "health") for check in self.checks)
 
+    def with_notes(self, notes: Iterable[str]) -> Self:
+        """Return a copy with the notes that it does not have yet."""
+        return self.model_copy(update={"notes": tuple(dict.fromkeys((*self.notes, *notes)))})
+
     def require_running(self) -> None:
         """Raise `Conflict` if it has ended. An activity can outlive a workflow that was terminated."""
         if self.status != "running":
@@ -211,6 +228,7 @@ class BackupRequest(BackupOptions, WorkflowRequest):
     """Input of `BackupApp`."""
 
     cause: BackupCause = "manual"
+    parent_id: BackupId | None = None
 
 
 class BackupResult(Value):
@@ -228,6 +246,7 @@ class RestoreRequest(WorkflowRequest):
     With `verify_only`, the application's data is not changed. `components` defaults to all in the backup.
     `safety_backup` is the target for the data that is replaced, or `none` to discard it.
     With `allow_damaged`, a damaged SQLite database in the backup is only a warning.
+    A missing application is created from the backup, unless that needs one of the caller's `denied_actions`.
     """
 
     app: AppName
@@ -236,6 +255,13 @@ class RestoreRequest(WorkflowRequest):
     verify_only: bool = False
     safety_backup: TargetName | None = None
     allow_damaged: bool = False
+    denied_actions: tuple[Action, ...] = ()
+
+    def require_allowed(self, *actions: Action) -> None:
+        """Raise `Forbidden` if the caller lacks one of the permissions."""
+        if denied := [each for each in actions if each in self.denied_actions]:
+            message = f"Creating {self.app} from backup {self.backup_id} needs the permission {denied[0]}."
+            raise Forbidden(message, where=self.app, hint="Ask an administrator to restore it.")
 
     def select_parts(self, backup: Backup) -> dict[int, BackupPart]:
         """Return the requested parts of a backup, by index."""
@@ -300,9 +326,13 @@ class Snapshot(Value):
 
 
 class BackupPlan(Value):
-    """The `groups` of a backup. The one before a restore has `sources` instead, for which `paused` are stopped."""
+    """The `groups` of a backup. The one before a restore has `sources` instead, for which `paused` are stopped.
+
+    `resources` are the backups of the bound resources.
+    """
 
     id: BackupId
+    resources: tuple[BackupRequest, ...] = ()
     groups: tuple[SourceGroup, ...] = ()
     sources: tuple[PartSource, ...] = ()
     paused: tuple[RestartInput, ...] = ()
@@ -348,13 +378,22 @@ class StagedVolume(Value):
 class RestorePlan(Value):
     """A recorded restore, and the deployment that it is part of if its application is not running.
 
-    `components` get data. With `is_stopped`, the application has no instances.
+    `components` get data. With `is_stopped`, the application has no instances. With `is_missing`, it is first
+    created from the manifest, and only then has a deployment.
     """
 
     id: BackupId
+    is_missing: bool = False
     deployment: ChangeRequest | None = None
     components: tuple[ComponentName, ...] = ()
     is_stopped: bool = False
+
+
+class ManifestInput(Value):
+    """Input of the steps of a restore that read the manifest."""
+
+    restore_id: BackupId
+    request: RestoreRequest
 
 
 class BeginBackupInput(Value):
@@ -427,13 +466,13 @@ def derive_record_id(run_id: str) -> str:
     return run_id[-12:]
 
 
-def require_no_verification(restores: Iterable[Restore]) -> None:
-    """Raise `ChangeInProgress` if one of a project's restores is a running verification.
+def require_no_verification(restores: Iterable[Restore], parent_id: str | None = None) -> None:
+    """Raise `ChangeInProgress` if one of a project's restores is a running verification, except of `parent_id`.
 
     Scratch instances hold no lease, so this limit is what bounds a project's use beyond its quota.
     """
     for each in restores:
-        if each.verify_only and each.status == "running":
+        if each.verify_only and each.status == "running" and each.backup_id != parent_id:
             message = f"A project verifies one backup at a time, and backup {each.backup_id} is being verified."
             raise ChangeInProgress(message, where=each.app, hint=f"Wait for it, or run `iarnet cancel {each.app}`.")
 
@@ -441,3 +480,9 @@ def require_no_verification(restores: Iterable[Restore]) -> None:
 def backup_not_found_error(id: str) -> NotFound:
     """Return the error for a backup that does not exist."""
     return NotFound(f"Backup {id!r} not found.", where=id, hint="List backups with `iarnet backups ls`.")
+
+
+def build_undescribed_app_error(backup: Backup, app: str) -> NotFound:
+    """Return the error for a missing application that a backup cannot create."""
+    hint = f"Use another backup, or deploy the same repository with `--name {app}` and restore this one into it."
+    return NotFound(f"There is no application {app}, and backup {backup.id} has only data.", where=app, hint=hint)

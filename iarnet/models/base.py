@@ -9,6 +9,7 @@ _NAME = StringConstraints(pattern=r"^[a-z0-9]([a-z0-9-]{0,38}[a-z0-9])?$")
 # The OpenAPI document shows these examples for every field of the type.
 AppName = Annotated[str, _NAME, Field(examples=["shop"])]
 ComponentName = Annotated[str, _NAME, Field(examples=["web"])]
+PlainText = Annotated[str, StringConstraints(pattern=r"^[^\x00-\x1f\x7f]*$", max_length=255)]
 Timestamp = Annotated[datetime, AwareDatetime, Field(examples=["2026-12-24T18:00:00Z"])]
 
 

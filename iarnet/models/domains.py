@@ -10,22 +10,31 @@ from iarnet.models.traffic import DomainName
 CertificateKind = Literal["internal", "uploaded", "acme", "none"]
 
 
-class Domain(Value):
+class DomainSpec(Value):
     """A host name that routes to a component through the gateway's HTTP and HTTPS ports.
 
     A wildcard such as `*.example.org` matches one additional label and requires the certificate kind `uploaded`,
     `internal` or `none`. `port` 0 selects the component's first HTTP port. `allow_http` serves plain HTTP instead of
     redirecting to HTTPS, and is implied by `none`. `redirect_to` redirects all requests to another host, keeping path
-    and query. `problem` is set by the node and explains why there is no valid certificate.
+    and query.
     """
 
     host: DomainName
-    app: AppName
     component: ComponentName
     port: int = Field(default=0, ge=0, le=65535)
     certificate: CertificateKind = "internal"
     allow_http: bool = False
     redirect_to: DomainName | None = None
+
+    def serves(self, host: str) -> bool:
+        """Return whether it is this host, or a wildcard from which that host would take traffic."""
+        return self.host == host or (self.host[0] == "*" and host.endswith(self.host[1:]))
+
+
+class Domain(DomainSpec):
+    """A domain of `app`. `problem` is set by the node and explains why there is no valid certificate."""
+
+    app: AppName
     problem: str = ""
 
 

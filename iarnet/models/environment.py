@@ -9,6 +9,7 @@ from typing import Annotated, Literal
 from pydantic import Field, StringConstraints
 
 from iarnet.errors import InvalidInput, NotFound
+from iarnet.models.access import Action
 from iarnet.models.base import STRICT_NUMBER, AppName, StrictBoolean, Timestamp, Value
 from iarnet.models.resource_binding import BindingOptions
 
@@ -29,6 +30,12 @@ NamePatterns = Annotated[
 """Names, or shell-style patterns such as `feature/*`."""
 PreviewTtl = Annotated[int, Field(ge=1, le=MAX_PREVIEW_TTL_S, examples=[DEFAULT_PREVIEW_TTL_S]), STRICT_NUMBER]
 PreviewDatabases = Literal["none", "empty", "backup"]
+DATABASE_ACTIONS: dict[PreviewDatabases, tuple[Action, ...]] = {
+    "none": (),
+    "empty": ("resource.create", "resource.bind"),
+    "backup": ("resource.create", "resource.bind", "backup.restore"),
+}
+"""The permissions that each choice needs."""
 PreviewDomain = Annotated[
     str,
     StringConstraints(

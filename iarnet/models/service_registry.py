@@ -199,12 +199,13 @@ def _check_config_values(values: dict[str, JsonValue]) -> dict[str, JsonValue]:
     return values
 
 
+ServiceConfigValues = Annotated[dict[str, JsonValue], AfterValidator(_check_config_values)]
+
+
 class ServiceConfigUpdate(Value):
     """A new configuration. With `expected_version`, it is refused unless that is the newest version."""
 
-    values: Annotated[dict[str, JsonValue], AfterValidator(_check_config_values)] = Field(
-        examples=[{"batch_size": 16}]
-    )
+    values: ServiceConfigValues = Field(examples=[{"batch_size": 16}])
     expected_version: Annotated[int, Field(ge=0, le=2**31 - 1), STRICT_NUMBER] | None = None
 
 

@@ -6,7 +6,7 @@ from typing import Annotated, Literal
 
 from pydantic import Field, StringConstraints
 
-from iarnet.models.base import STRICT_NUMBER, AppName, ComponentName, Value
+from iarnet.models.base import STRICT_NUMBER, AppName, ComponentName, PlainText, Value
 from iarnet.models.component import CircuitBreakerLimits, HealthCheck, OutlierDetection, SessionAffinity
 from iarnet.models.firewall import MAX_SOURCES, Cidr
 from iarnet.models.instance import PortBinding
@@ -22,6 +22,10 @@ PENDING_PUBLIC_HOST = "load-balancer.invalid"
 """Stands in an instance's spec for the address of a load balancer, which its provider inserts at deployment."""
 
 DomainName = Annotated[str, StringConstraints(pattern=r"^(\*\.)?[a-z0-9]([a-z0-9.-]{0,251}[a-z0-9])?$")]
+RouteId = Annotated[str, StringConstraints(pattern=r"^[a-z0-9][a-z0-9-]{0,62}$")]
+PortOrFirst = Annotated[int, Field(ge=0, le=65535), STRICT_NUMBER]
+HttpToken = Annotated[str, StringConstraints(pattern=r"^[A-Za-z0-9!#$%&'*+.^_`|~-]{1,128}$")]
+CookieValue = Annotated[str, StringConstraints(pattern=r"^[!-:<-~]*$", max_length=255)]
 
 
 class AppNetwork(Value):
@@ -131,6 +135,32 @@ class RouteBackend(Value):
     weight: Annotated[int, Field(ge=0, le=10_000), STRICT_NUMBER] = 100
 
 
+class RouteSpec(Value):
+    """The fields of a `Route` that a user sets, within the limits that apply to users."""
+
+    component: ComponentName = Field(examples=["api"])
+    port: PortOrFirst = 0
+    hosts: tuple[DomainName, ...] = Field(default=(), max_length=20)
+    path: str = Field(default="/", pattern=r'^/[!-"$->@-~]*$', max_length=2000, examples=["/orders"])
+    headers: Annotated[dict[HttpToken, PlainText], Field(max_length=20)] = Field(
+        default={}, examples=[{"x-beta": "yes"}]
+    )
+    cookies: Annotated[dict[HttpToken, CookieValue], Field(max_length=20)] = {}
+    to: tuple[RouteBackend, ...] = Field(
+        min_length=1,
+        max_length=20,
+        examples=[[{"component": "api", "weight": 90}, {"component": "api-next", "weight": 10}]],
+    )
+    mirror: ComponentName | None = None
+    timeout_s: Annotated[float, Field(ge=0.001, le=86_400), STRICT_NUMBER] | None = Field(
+        default=None, description="Request timeout in seconds; null disables it."
+    )
+    retries: Annotated[int, Field(ge=0, le=10), STRICT_NUMBER] | None = Field(
+        default=None,
+        description="Maximum retries of a request that reached no backend; null retries for up to 30 s.",
+    )
+
+
 class Route(Value):
     """A rule that sends matching HTTP or gRPC requests for `component` to the backends in `to`.
 
@@ -140,7 +170,7 @@ class Route(Value):
     about 30 s, until a replacement is ready.
     """
 
-    id: str = Field(pattern=r"^[a-z0-9][a-z0-9-]{0,62}$")
+    id: RouteId
     app: AppName
     component: ComponentName
     port: int = Field(default=0, ge=0, le=65535)

@@ -72,9 +72,10 @@ class PushSettings(Value):
 
 
 class PushTrigger(PushSettings):
-    """The settings of an application that is deployed on push."""
+    """The settings of an application that is deployed on push. A restored one `is_paused` until it is enabled."""
 
     app: AppName
+    is_paused: bool = False
 
 
 class Delivery(Value):

@@ -104,6 +104,7 @@ FAULT_POINTS = MappingProxyType(
         "backup.frozen": "writers frozen for a backup, changes not copied",
         "backup.written": "snapshot stored, but not recorded in its backup",
         "backup.scratch-started": "scratch instance healthy, dump not loaded",
+        "backup.recreated": "missing application recorded from a manifest, not marked as stopped",
         "backup.replaced": "volume overwritten with the restored data, instances not started",
         # Deploying on push.
         "push.started": "deployment started, its delivery still pending",

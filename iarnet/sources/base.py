@@ -1,7 +1,7 @@
 """Interfaces for fetching repositories and reading their file trees."""
 
 import re
-from collections.abc import AsyncIterator, Collection, Mapping, Sequence
+from collections.abc import AsyncIterable, AsyncIterator, Collection, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime
 from typing import IO, Protocol
@@ -76,6 +76,18 @@ class CommitPruning(Protocol):
 
     async def prune_commits(self, app: str, keep: Collection[str], *, dry_run: bool) -> int:
         """Remove all fetched commits except `keep`, their submodules and saved edits, and return their number."""
+        ...
+
+
+class CommitArchiving(SourceStore, Protocol):
+    """A source store whose commits can be carried to another node without their Git server."""
+
+    async def export_commit(self, source: SourceSnapshot, target: IO[bytes]) -> None:
+        """Write a commit, or the base of an edit, with its submodules and LFS content. Raises as `fetch`."""
+        ...
+
+    async def import_commit(self, source: SourceSnapshot, archive: AsyncIterable[bytes]) -> None:
+        """Store the untrusted output of `export_commit` as if it had been fetched. Raises `SourceError`."""
         ...
 
 

@@ -4,12 +4,14 @@ import asyncio
 import base64
 import re
 import shutil
-from collections.abc import AsyncIterator, Awaitable, Callable, Collection
+import tempfile
+from collections.abc import AsyncIterable, AsyncIterator, Awaitable, Callable, Collection
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, closing
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
+from typing import IO
 
 from pydantic import TypeAdapter, ValidationError
 
@@ -27,6 +29,7 @@ from iarnet.models.source import GitSource, RemoteRefs, SourceSnapshot
 from iarnet.runtime.ssrf_guard import HostAllowlist
 from iarnet.runtime.tracing import trace_methods
 from iarnet.secrets.base import SecretStore
+from iarnet.sources.commit_archive import read_commit_archive, write_commit_archive
 from iarnet.sources.declarations import build_declaration_objects, compute_declaration_commit
 from iarnet.sources.fetch_rollback import GitFetchRollback
 from iarnet.sources.git_env import GitExecutableConfig, build_git_env
@@ -173,6 +176,32 @@ class GitSourceStore:
         async with self._lock(source.app):
             await asyncio.to_thread(self._add_pack, repository, base64.b64decode(source.edit.pack))
             await self._git("update-ref", marker, source.commit, repository=repository)
+
+    async def export_commit(self, source: SourceSnapshot, target: IO[bytes]) -> None:
+        """Write the commits that pruning would keep for this one. See `CommitArchiving`."""
+        repository, commit = self._repository(source.app), source.edit.base if source.edit else source.commit
+        await self.fetch(source.app, source.git, commit)
+        async with self._lock(source.app):
+            commits = _list_fetched_commits(repository) - await self._list_expired_commits(repository, [commit])
+            with closing(await asyncio.to_thread(self._objects, repository)) as objects:
+                await asyncio.to_thread(write_commit_archive, objects, commits, target)
+
+    async def import_commit(self, source: SourceSnapshot, archive: AsyncIterable[bytes]) -> None:
+        """Unpack an archive, within the limits of a fetch. See `CommitArchiving`."""
+        repository, commit = self._repository(source.app), source.edit.base if source.edit else source.commit
+        async with self._lock(source.app):
+            await self._init(repository)
+            with GitFetchRollback(repository), tempfile.TemporaryFile(dir=repository) as file:
+                async for chunk in archive:
+                    await asyncio.to_thread(file.write, chunk)
+                    if file.tell() > 2 * self._limits.bytes:  # the pack and the LFS content
+                        raise _too_large(self._limits.bytes)
+                file.seek(0)
+                with closing(await asyncio.to_thread(self._objects, repository)) as objects:
+                    commits = await asyncio.to_thread(read_commit_archive, objects, file)
+                await asyncio.to_thread(self._check_size, repository, commit)
+                for sha in commits:
+                    await self._git("update-ref", f"refs/iarnet/{sha}", sha, repository=repository)
 
     def open_objects(self, app: str) -> GitObjectReader:
         """Open an application's object database, which the caller closes. This blocks. Raises `NotFound`."""

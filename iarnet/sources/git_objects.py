@@ -7,7 +7,7 @@ import weakref
 from collections.abc import Iterator, Mapping, Sequence
 from functools import cached_property
 from pathlib import Path
-from typing import IO, TYPE_CHECKING, cast
+from typing import IO, TYPE_CHECKING, Any, cast
 
 from iarnet.errors import NotFound, PrerequisiteMissing, SourceError, SourceTooLarge
 from iarnet.sources import ls_tree
@@ -21,7 +21,7 @@ LFS_DIRECTORY = "lfs"
 """The directory of a bare repository that holds Git LFS content, in files named after the blobs of the pointers."""
 
 _SHA_BYTES = 20
-_TIMEOUT_S = 60.0
+_TIMEOUT_S, _FILE_TIMEOUT_S = 60.0, 900.0
 _MAX_LISTING_BYTES = 256 << 20
 _CHUNK_BYTES = 256 * 1024
 _BATCH_THRESHOLD = 16
@@ -109,16 +109,13 @@ class GitObjectReader:
 
     def run(self, *args: str, stdin: bytes, env: Mapping[str, str] | None = None) -> bytes:
         """Run a Git command with additional environment variables and return its output. Raises `SourceError`."""
-        argv, env = [self._git, *args], {**self._env, **(env or {})}
-        try:
-            result = subprocess.run(
-                argv, input=stdin, env=env, cwd="/", capture_output=True, timeout=_TIMEOUT_S, check=False
-            )
-        except subprocess.TimeoutExpired as error:
-            raise _unreadable_error() from error
-        if result.returncode:
-            raise classify_local_git_error(args[0], result.stderr.decode("utf-8", "replace"))
-        return result.stdout
+        return self._execute(args, {**self._env, **(env or {})}, _TIMEOUT_S, input=stdin, stdout=subprocess.PIPE)
+
+    def run_on_files(self, *args: str, stdin: IO[bytes], stdout: IO[bytes] | int = subprocess.DEVNULL) -> None:
+        """Run a Git command on all of `stdin`, for data that may not fit in memory. Raises `SourceError`."""
+        stdin.flush()
+        stdin.seek(0)
+        self._execute(args, self._env, _FILE_TIMEOUT_S, stdin=stdin, stdout=stdout)
 
     def list_entries(self, tree: str, *, limit: int) -> list[TreeEntry]:
         """List all files, symlinks and submodules, sorted by path and including fetched submodules' contents.
@@ -194,6 +191,23 @@ class GitObjectReader:
                         hint="Remove generated files from the repository.",
                     )
         return b"".join(chunks)
+
+    def _execute(self, args: Sequence[str], env: Mapping[str, str], timeout_s: float, **streams: Any) -> bytes:
+        try:
+            result = subprocess.run(
+                [self._git, *args],
+                env=env,
+                cwd="/",
+                stderr=subprocess.PIPE,
+                timeout=timeout_s,
+                check=False,
+                **streams,
+            )
+        except subprocess.TimeoutExpired as error:
+            raise _unreadable_error() from error
+        if result.returncode:
+            raise classify_local_git_error(args[0], result.stderr.decode("utf-8", "replace"))
+        return result.stdout or b""
 
     def _batch(self, batch_option: str, shas: Sequence[str]) -> bytes:
         argv = [self._git, "cat-file", "--buffer", batch_option]

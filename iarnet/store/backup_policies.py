@@ -10,10 +10,11 @@ from iarnet.store.app_names import filter_by_app_project, filter_by_project, req
 from iarnet.store.apps import read_app
 from iarnet.store.database import Database
 from iarnet.store.statements import delete_rows, select_rows, upsert_row
-from iarnet.store.tables import backup_schedules, backup_targets, backups
+from iarnet.store.tables import backup_schedules, backup_targets, backups, restores
 
 _TARGETS = select(backup_targets.c.target).order_by(backup_targets.c.project, backup_targets.c.name)
 _SCHEDULES = select(backup_schedules.c.schedule).order_by(backup_schedules.c.app)
+_BACKUPS = select(backups.c.backup)
 _ANY_BACKUP = select(backups.c.id).limit(1)
 
 
@@ -60,6 +61,10 @@ class SqlBackupPolicyRepository:
 
         def work(connection: Connection) -> None:
             _read_target(connection, project, name)
+            needed = set(connection.scalars(select(restores.c.backup_id).where(restores.c.is_open)))
+            for backup in select_rows(connection, _BACKUPS, project=project, target=name).scalars().all():
+                if backup.is_imported and backup.id not in needed:
+                    delete_rows(connection, backups, id=backup.id)
             if id := select_rows(connection, _ANY_BACKUP, project=project, target=name).scalar():
                 hint = "Delete its backups first, with `iarnet backups rm`."
                 raise Conflict(f"The backup target {name} still holds the backup {id}.", where=name, hint=hint)

@@ -1,11 +1,12 @@
 """SQL storage of backups and restores."""
 
 from collections.abc import Callable, Collection
+from contextlib import suppress
 from typing import Any
 
 from sqlalchemy import Connection, Select, select
 
-from iarnet.errors import Conflict, NotFound
+from iarnet.errors import AlreadyExists, Conflict, NotFound
 from iarnet.models.backup import (
     Backup,
     BackupStatus,
@@ -15,9 +16,11 @@ from iarnet.models.backup import (
     require_no_verification,
 )
 from iarnet.models.project import ProjectFilter
-from iarnet.store.app_names import filter_by_project
+from iarnet.models.workload import is_task_app
+from iarnet.store.app_names import claim_app_name, filter_by_project
 from iarnet.store.apps import read_app
 from iarnet.store.backup_policies import require_target
+from iarnet.store.base import Clock
 from iarnet.store.database import Database
 from iarnet.store.statements import delete_rows, select_rows, upsert_row
 from iarnet.store.tables import apps, backups, paused_instances, restores
@@ -31,7 +34,8 @@ _PAUSED = select(paused_instances.c.name).where(paused_instances.c.epoch == _EPO
 class SqlBackupRepository:
     """SQL implementation of `BackupRepository`. Its writes are serializable."""
 
-    def __init__(self, database: Database) -> None:
+    def __init__(self, database: Database, clock: Clock) -> None:
+        self._clock = clock
         self._database = database
 
     async def add(self, backup: Backup) -> Backup:
@@ -43,6 +47,29 @@ class SqlBackupRepository:
             return existing or _write_backup(connection, backup)
 
         return await self._database.write_serializable(work)
+
+    async def save_imported(self, backup: Backup) -> None:
+        """Check the target and the ID, claim the name and write the backup, in one transaction."""
+
+        def work(connection: Connection) -> None:
+            require_target(connection, backup.project, backup.target)
+            old: Backup | None = select_rows(connection, _BACKUPS, id=backup.id).scalar()
+            is_new = old is None or (old.is_imported, old.status, old.project) == (True, "failed", backup.project)
+            if is_new and not is_task_app(backup.app):
+                with suppress(AlreadyExists):
+                    claim_app_name(connection, backup.app, backup.project, self._clock())
+                _write_backup(connection, backup)
+
+        await self._database.write_serializable(work)
+
+    async def forget_imported(self, id: str) -> None:
+        """Check the restores and delete the row in one transaction."""
+
+        def work(connection: Connection) -> None:
+            if not select_rows(connection, _RESTORES, backup_id=id, is_open=True).first():
+                delete_rows(connection, backups, id=id)
+
+        await self._database.write_serializable(work)
 
     async def get(self, id: str) -> Backup:
         """Read one backup."""
@@ -64,15 +91,12 @@ class SqlBackupRepository:
 
         def work(connection: Connection) -> Backup:
             backup = _read_backup(connection, id)
-            open_restores = select_rows(connection, _RESTORES, is_open=True).scalars().all()
-            is_needed = any(id in (each.backup_id, each.previous_backup_id) for each in open_restores)
-            if is_needed or backup.status == "running":
-                hint = "Wait until its backup, restore or verification has ended and was cleaned up."
-                for each in open_restores:
-                    if each.incomplete_volumes and id in (each.backup_id, each.previous_backup_id):
-                        hint = f"The data of {each.app} is incomplete. Restore it first, or delete its volumes."
-                raise Conflict(f"Backup {id} is in use.", where=id, hint=hint)
-            return _write_backup(connection, backup.model_copy(update={"status": "deleting", "failure": None}))
+            for each in (
+                select_rows(connection, _BACKUPS, project=backup.project, target=backup.target).scalars().all()
+            ):
+                if each.belongs_to(backup):
+                    _begin_deletion(connection, each)
+            return _begin_deletion(connection, backup)
 
         return await self._database.write_serializable(work)
 
@@ -89,7 +113,9 @@ class SqlBackupRepository:
                 (backup := _read_backup(connection, restore.backup_id)).require_complete()
                 if restore.verify_only:
                     query = _select_restores(frozenset({backup.project}))
-                    require_no_verification(select_rows(connection, query, is_open=True).scalars().all())
+                    require_no_verification(
+                        select_rows(connection, query, is_open=True).scalars().all(), backup.parent_id
+                    )
             return existing or _write_restore(connection, restore)
 
         return await self._database.write_serializable(work)
@@ -162,6 +188,19 @@ def clear_incomplete(connection: Connection, app: str, volumes: Collection[Volum
         left = tuple(each for each in restore.incomplete_volumes if each not in volumes)
         if left != restore.incomplete_volumes:
             _write_restore(connection, restore.model_copy(update={"incomplete_volumes": left}))
+
+
+def _begin_deletion(connection: Connection, backup: Backup) -> Backup:
+    id = backup.id
+    open_restores = select_rows(connection, _RESTORES, is_open=True).scalars().all()
+    is_needed = any(id in (each.backup_id, each.previous_backup_id) for each in open_restores)
+    if is_needed or backup.status == "running":
+        hint = "Wait until its backup, restore or verification has ended and was cleaned up."
+        for each in open_restores:
+            if each.incomplete_volumes and id in (each.backup_id, each.previous_backup_id):
+                hint = f"The data of {each.app} is incomplete. Restore it first, or delete its volumes."
+        raise Conflict(f"Backup {id} is in use.", where=id, hint=hint)
+    return _write_backup(connection, backup.model_copy(update={"status": "deleting", "failure": None}))
 
 
 def _select_restores(projects: ProjectFilter) -> Select[Any]:

@@ -13,7 +13,7 @@ from iarnet.models.task_template import build_template_key
 from iarnet.secrets.base import REGISTRY_SECRET_PREFIX, qualify_secret_name
 from iarnet.store import tables
 from iarnet.store.alert_receivers import delete_project_alerts
-from iarnet.store.app_names import filter_by_project, is_name_in_use, release_app_name
+from iarnet.store.app_names import claim_app_name, filter_by_project, is_name_in_use, release_app_name
 from iarnet.store.base import Clock
 from iarnet.store.database import Database
 from iarnet.store.metering import retire_project_usage
@@ -97,6 +97,10 @@ class SqlProjectRepository:
     async def delete(self, name: str) -> None:
         """Check that the project is empty and delete it, in one serializable transaction."""
         await self._database.write_serializable(lambda connection: _delete(connection, name))
+
+    async def claim_app_name(self, app: str, project: str) -> None:
+        """Assign the name in a serializable transaction."""
+        await self._database.write_serializable(lambda c: claim_app_name(c, app, project, self._clock()))
 
     async def find_claim_time(self, app: str) -> datetime | None:
         """Read the name's `claimed_at`."""

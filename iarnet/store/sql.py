@@ -79,7 +79,7 @@ class SqlStore:
         self.alert_receivers = SqlReceiverRepository(database, clock)
         self.audit = SqlAuditRepository(database)
         self.autoscalers = SqlAutoscalerRepository(database)
-        self.backups = SqlBackupRepository(database)
+        self.backups = SqlBackupRepository(database, clock)
         self.jobs = SqlJobRepository(database, clock)
         self.backup_policies = SqlBackupPolicyRepository(database)
         self.deployments = SqlDeploymentRepository(database, clock)

@@ -152,7 +152,7 @@ def test_backup_is_verified_restored_and_deleted(node: NodeProcess, page: Page, 
     click(page, f"Restore {backup}")
     dialog = find_dialog(page, f"Restore backup {backup}")
     dialog.get_by_label("Restore into").fill("ledger-copy")
-    expect(dialog).to_contain_text("This creates the resource ledger-copy.")
+    expect(dialog).to_contain_text("This creates ledger-copy.")
     assert read_command(dialog) == ["backups", "restore", backup, "--as", "ledger-copy"]
     dialog.get_by_label("Restore into").fill("ledger")
     dialog.get_by_label("Safety backup").select_option("none")
@@ -212,6 +212,9 @@ def test_targets_and_schedules_are_managed(
         expect(dialog.locator("pre")).to_have_text(node.ok("backups", "targets", "key", "offsite").out.strip())
         click(dialog, "Done")
 
+        click(page, "Find backups")
+        expect(page.get_by_text("The list of backups is up to date").first).to_be_visible()
+
         follow(page, "Schedules")
         click(page, "Edit the schedule of uploads")
         dialog.get_by_label("Interval (hours)").fill("6")
@@ -233,7 +236,10 @@ def test_targets_and_schedules_are_managed(
     dialog.get_by_label("Name").fill("disk")
     dialog.get_by_role("radio", name="Directory").click()
     dialog.get_by_label("Path").fill(str(tmp_path / "disk"))
+    dialog.get_by_label("Key of existing backups").fill("a-known-key")
     confirm(page, "Add target", "Add target")
+    assert node.ok("backups", "targets", "key", "disk").out.strip() == "a-known-key"
+    assert "disk/key" not in node.ok("secrets", "ls").out
     click(page, "Remove disk")
     confirm(page, "Remove the target disk?", "Remove")
     expect(page.locator("[data-target=disk]")).to_have_count(0)

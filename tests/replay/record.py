@@ -366,6 +366,8 @@ async def record_backups(recorder: Recorder) -> None:
     await run("RestoreBackup-good", "RestoreBackup", "change.cellar", restore)
     await asyncio.to_thread(running.ok, "stop", "cellar")
     await run("RestoreBackup-stopped", "RestoreBackup", "change.cellar", restore)
+    await asyncio.to_thread(running.ok, "backups", "restore", backup["id"], "--as", "cellar-copy")
+    await recorder.save_run("RestoreBackup-missing", "change.cellar-copy")
     target = {"project": "default", "name": "local"}
     await run("OpenBackupTarget-failed", "OpenBackupTarget", "backup-target.default.local", target)
     await asyncio.to_thread(running.ok, "backups", "targets", "add", "nas", str(running.directory / "nas"))

@@ -86,6 +86,7 @@ def main() -> None:
             packages.offer_programs(packages.FOR_BACKUPS)
         if arguments.journeys or arguments.all:
             packages.require_programs(packages.FOR_JOURNEYS, packages.EXTRA_PATH)
+            conda_programs.ensure_package("seaweedfs")
         if arguments.tests or arguments.all:
             packages.require_programs(packages.FOR_TESTS, packages.EXTRA_PATH)
             if arguments.all:

@@ -4,14 +4,19 @@ from functools import partial
 
 from activities.backups import BackupActivities, SnapshotActivities
 from activities.bindings import BindingActivities
+from activities.certificates import ensure_certificate_watch
+from activities.manifests import ManifestActivities
 from activities.moves import MoveActivities
 from activities.open_runs import is_run_open
 from activities.resources import ResourceActivities
 from activities.restores import RestoreActivities
 from activities.retention import BackupPurgeActivities
 from activities.startup.failure_logs import attach_failure_logs
+from iarnet.apps.recreation.recreator import AppRecreator
 from iarnet.data.backups.janitor import BackupJanitor
+from iarnet.data.backups.manifests import ManifestWriter
 from iarnet.data.backups.restorer import Restorer
+from iarnet.data.backups.scanner import TargetScanner
 from iarnet.data.backups.snapshots import Snapshotter
 from iarnet.data.backups.targets import BackupTargets
 from iarnet.data.backups.writer import BackupWriter
@@ -24,6 +29,7 @@ from workers.adapters.prune_schedules import create_purge_controller
 from workers.adapters.volumes import create_volume_janitor
 from workers.recovery.missing_workflows import resume_lost_rotations
 from workers.wiring.base import Wiring
+from workers.wiring.planning import create_revision_resolver
 
 
 def wire_data(node: NodeAdapters) -> Wiring:
@@ -57,8 +63,21 @@ def wire_data(node: NodeAdapters) -> Wiring:
         store=store, providers=providers, helpers=helpers, writer=writer, catalog=catalog, owner=node.owner
     )
     snapshots = SnapshotActivities(store, snapshotter)
-    backups = BackupActivities(store, providers, targets, writer, catalog, clock)
+    backups = BackupActivities(store, providers, writer, catalog, clock)
     restores = RestoreActivities(store, restorer, catalog, clock)
+    recreator = AppRecreator(
+        store=store,
+        secrets=secrets,
+        sources=node.sources,
+        targets=targets,
+        catalog=catalog,
+        revisions=create_revision_resolver(node),
+        shared_directory=settings.git.shared_directory,
+        watch_certificate=partial(ensure_certificate_watch, node.client, changed=True),
+    )
+    scanner = TargetScanner(store, targets)
+    manifest_writer = ManifestWriter(store=store, secrets=secrets, sources=node.sources)
+    manifests = ManifestActivities(store, writer, manifest_writer, scanner, recreator, clock)
 
     resources = ResourceActivities(store, secrets, catalog, clock)
     bindings = BindingActivities(store, secrets, providers, catalog, clock)
@@ -66,6 +85,7 @@ def wire_data(node: NodeAdapters) -> Wiring:
     return Wiring(
         shared=[
             *moves.shared,
+            manifests.add_resource_result,
             *(backups.begin_backup, backups.finish_backup, backups.expire_backups),
             *(backups.plan_scheduled_backup, backups.plan_scheduled_verification, backups.report_missed_backup),
             *(restores.begin_restore, restores.begin_safety_backup, restores.finish_restore),
@@ -81,7 +101,9 @@ def wire_data(node: NodeAdapters) -> Wiring:
             *moves.node_local,
             *(backups.save_dump, snapshots.prepare_snapshot, snapshots.complete_snapshot),
             *(snapshots.upload_snapshot, snapshots.remove_snapshot),
-            *(backups.check_backup_target, backups.save_backup_part, backups.open_backup_target),
+            *(backups.check_backup_target, backups.save_backup_part),
+            *(manifests.save_manifest, manifests.check_manifest, manifests.open_backup_target),
+            *(manifests.prepare_bound_resources, manifests.recreate_app),
             BackupPurgeActivities(janitor, name).purge_backups,
             *(restores.stage_restore, restores.check_safety_backup, restores.remove_scratch),
             *(restores.plan_restore, restores.plan_replacement, restores.replace_volumes, restores.revert_volumes),
@@ -96,6 +118,7 @@ def wire_data(node: NodeAdapters) -> Wiring:
                 create_volume_janitor(helpers, mover, node.client, name),
                 create_backup_schedule_controller(store, node.client, is_nightly=settings.backups.nightly),
                 janitor.controller,
+                scanner.controller,
                 create_purge_controller(janitor, node.client, name),
             ],
             "api": [monitor.create_controller(settings.resources.check_interval_s)],

@@ -19,9 +19,32 @@ from workers.wiring.base import Wiring
 def wire_planning(node: NodeAdapters) -> Wiring:
     """Wire the activities that resolve, place and plan a change."""
     settings, store = node.settings, node.store
+    docker = settings.docker
+    allowed_ports = docker.port_range if docker.publish_ports else None
+    gateway_ports = (settings.gateway.http_port, settings.gateway.https_port) if settings.gateway.enabled else ()
+    policy = PublishPolicy(docker.publish_address, allowed_ports, docker.network_pool, gateway_ports)
+    planning = PlanningActivities(
+        store,
+        node.providers,
+        HostPortAllocator(store.ledger, docker.port_range, policy, store.projects),
+        create_revision_resolver(node),
+        node.owner,
+        settings.node_name,
+        node.clock,
+        settings.gateway.https_port,
+        node.builder,
+        PlacementContexts(store, settings.node_name, settings.placement_context),
+        preview_domains=PreviewDomains(store, partial(ensure_certificate_watch, node.client, changed=True)),
+    )
+    return Wiring(shared=[planning.prepare_change], node_local=[planning.select_providers])
+
+
+def create_revision_resolver(node: NodeAdapters) -> RevisionResolver:
+    """Return a resolver with the node's analyzer and settings for builds."""
+    settings, store = node.settings, node.store
     analyzer = create_analyzer(settings, node.sources)
     name_image = partial(name_built_image, args=settings.builds.args, base_images=settings.builds.base_images)
-    revisions = RevisionResolver(
+    return RevisionResolver(
         store,
         node.sources,
         node.secrets,
@@ -32,21 +55,3 @@ def wire_planning(node: NodeAdapters) -> Wiring:
         node.providers,
         node.builder,
     )
-    docker = settings.docker
-    allowed_ports = docker.port_range if docker.publish_ports else None
-    gateway_ports = (settings.gateway.http_port, settings.gateway.https_port) if settings.gateway.enabled else ()
-    policy = PublishPolicy(docker.publish_address, allowed_ports, docker.network_pool, gateway_ports)
-    planning = PlanningActivities(
-        store,
-        node.providers,
-        HostPortAllocator(store.ledger, docker.port_range, policy, store.projects),
-        revisions,
-        node.owner,
-        settings.node_name,
-        node.clock,
-        settings.gateway.https_port,
-        node.builder,
-        PlacementContexts(store, settings.node_name, settings.placement_context),
-        preview_domains=PreviewDomains(store, partial(ensure_certificate_watch, node.client, changed=True)),
-    )
-    return Wiring(shared=[planning.prepare_change], node_local=[planning.select_providers])

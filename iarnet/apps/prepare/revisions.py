@@ -164,6 +164,18 @@ class RevisionResolver:
         app = await self._store.apps.get(name)
         return _validate(await self._build_revision(app, "", app.settings, None))
 
+    async def rebuild(self, app: App, lost: Revision, overrides: AppOverrides) -> Revision:
+        """Build and validate the commit of a revision again, with its number, volume keys and image pins.
+
+        Missing generated secrets are created. The revision is not stored, and its privileges are not checked.
+        """
+        revision = await self._build_revision(app, lost.commit, overrides, lost)
+        names = {c.name for c in revision.components} - lost.skipped_components.keys()
+        if lost.skipped_components:
+            revision = build_partial_revision(revision, names, lost.model_copy(update={"components": ()}))
+        await self._ensure_secrets(_validate(revision))
+        return (await self._with_secret_versions(revision, names)).model_copy(update={"number": lost.number})
+
     async def list_warnings(self, revision: Revision) -> tuple[AnalysisWarning, ...]:
         """Return the warnings from the analysis of the revision, except those that are notes of its plan."""
         app = await self._store.apps.get(revision.app)

@@ -64,7 +64,7 @@ class RepositoryPoller:
         return {
             f"{each.app} every {interval_s:g} s": partial(self._run_pass, each.app, interval_s)
             for each in await self._store.pushes.list_triggers()
-            if (interval_s := each.poll_interval_s)
+            if (interval_s := each.poll_interval_s) and not each.is_paused
         }
 
     async def _run_pass(self, app: str, interval_s: float) -> float:

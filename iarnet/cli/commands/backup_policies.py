@@ -51,10 +51,15 @@ def add_target(
     session.output.print_result(added, f"Added the backup target {name}.")
     if not key:
         session.output.print_note(f"Keep its key away from this node: `iarnet backups targets key {name}`.")
+        return
+    backups = session.client.get("backups")["backups"]
+    if count := sum((each["project"], each["target"]) == (added["project"], name) for each in backups):
+        session.output.print_note(f"Backups found in it: {count}. List them with `iarnet backups ls`.")
+    session.output.print_note(f"The target has its own copy of the key. Delete this one: `iarnet secrets rm {key}`.")
 
 
 def remove_target(ctx: typer.Context, name: _TargetArgument, yes: YesOption = False) -> None:
-    """Remove a backup target that holds no backup."""
+    """Remove a backup target that holds no backup of this node."""
     session = get_session(ctx)
     confirm_action(session, f"Remove the backup target {name}?", yes=yes)
     session.client.delete("backup-targets", name)

@@ -28,6 +28,7 @@ _CHECKS = {
     "health": "a scratch instance became healthy with its data",
     "damaged": "a SQLite database is damaged",
 }
+_SCAN_TIMEOUT_S = 900.0
 _DELETION_WAIT_S, _POLL_INTERVAL_S = 120.0, 0.5
 
 
@@ -36,9 +37,14 @@ def list_backups(
     name: Annotated[
         str, typer.Argument(metavar="NAME", help="List only this application's or resource's.", show_default=False)
     ] = "",
+    refresh: Annotated[
+        bool, typer.Option("--refresh", help="First look for other nodes' backups in the targets.")
+    ] = False,
 ) -> None:
     """List backups, newest first."""
     session = get_session(ctx)
+    if refresh:
+        session.client.post("backup-targets", "scan", within_s=_SCAN_TIMEOUT_S)
     found = session.client.get("backups", app=validate_app_name(name) if name else None)
     if session.output.json or not found["backups"]:
         return session.output.print_result(found, "No backups. Make one with `iarnet backups create NAME`.")
@@ -88,6 +94,8 @@ def create_backup(
     backup = session.client.get("backups", started["id"])
     size = _format_size(backup["size_bytes"])
     session.output.print_result(backup, f"Backed up {name} to {backup['target']} as {backup['id']} ({size}).")
+    for each in (each for each in session.client.get("backups")["backups"] if each["parent_id"] == backup["id"]):
+        session.output.print_note(f"It includes {each['app']}, as {each['id']} ({_format_size(each['size_bytes'])}).")
     for note in backup["notes"]:
         session.output.print_note(f"warning: {note}", style="yellow")
 
@@ -107,7 +115,7 @@ def restore_backup(
     ctx: typer.Context,
     backup: _IdArgument,
     into: Annotated[
-        str | None, typer.Option("--as", metavar="NAME", help="Restore into a new resource, or another application.")
+        str | None, typer.Option("--as", metavar="NAME", help="Restore under another name, new or existing.")
     ] = None,
     components: _ComponentsOption = None,
     allow_damaged: Annotated[
@@ -122,7 +130,8 @@ def restore_backup(
     """Restore a backup in place, or under another name.
 
     The backup is verified and the current data is backed up before anything is replaced. An application that is
-    stopped or has failed is started on the restored data.
+    stopped or has failed is started on the restored data. One that is missing is created, with its
+    configuration, secrets and bound resources.
     """
     session = get_session(ctx)
     body: dict[str, Any] = {"into": validate_app_name(into) if into else None, "components": _validate(components)}
@@ -133,7 +142,14 @@ def restore_backup(
         warning = ", without a safety backup" if safety_backup == "none" else ""
         confirm_action(session, f"Replace the data of {error.where} with backup {backup}{warning}?", yes=yes)
         started = session.client.post("backups", backup, "restore", body=body | {"replace": True})
-    _wait(session, started, f"Restoring {backup} into {started['app']}")
+    try:
+        _wait(session, started, f"Restoring {backup} into {started['app']}")
+    except IarnetError:
+        with suppress(IarnetError):  # the application may have been created, with paused triggers
+            for each in session.client.get("restores", backup=backup)["restores"]:
+                for note in each["notes"] if each["id"] == started["id"] else ():
+                    session.output.print_note(f"warning: {note}", style="yellow")
+        raise
     _print_restore(session, backup, started["id"], f"Restored backup {backup} into {started['app']}.")
 
 
@@ -199,8 +215,9 @@ def _validate(components: list[str] | None) -> list[str]:
 
 
 def _row(backup: dict[str, Any]) -> tuple[Any, ...]:
+    cause = backup["cause"] + (", imported" if backup["is_imported"] else "")
     return (
-        *(backup["id"], backup["app"], format_time(backup["created_at"]), backup["cause"], backup["target"]),
+        *(backup["id"], backup["app"], format_time(backup["created_at"]), cause, backup["target"]),
         *(_format_size(backup["size_bytes"]), colorize_status(backup["status"])),
         "checksums match"
         if backup["checked_at"] and not backup["verified_at"]

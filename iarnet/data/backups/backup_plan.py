@@ -6,19 +6,21 @@ from pathlib import PurePosixPath
 from iarnet.data.backups.inventory import DataInstance
 from iarnet.data.backups.plans import require_components
 from iarnet.errors import Conflict
-from iarnet.models.backup import Backup, BackupOptions, BackupPlan, PartSource, SourceGroup
+from iarnet.models.backup import Backup, BackupOptions, BackupPlan, BackupRequest, PartSource, SourceGroup
 from iarnet.models.volume import build_volume_key
 
 
-def plan_backup(id: str, instances: Sequence[DataInstance], options: BackupOptions) -> BackupPlan:
+def plan_backup(
+    id: str, instances: Sequence[DataInstance], options: BackupOptions, resources: tuple[BackupRequest, ...] = ()
+) -> BackupPlan:
     """Return the dumps and the volumes to save. Instances that share a volume are in one group.
 
     Raises:
         InvalidComponent: A requested component has no volumes.
-        Conflict: There is no volume, or one exists on several providers.
+        Conflict: There is no volume and no bound resource, or a volume exists on several providers.
     """
     holders = [each for each in instances if each.keys]
-    if not holders:
+    if not (holders or resources):
         hint = f"Only volumes are backed up. See `iarnet volumes ls {options.app}`."
         raise Conflict(f"{options.app} has no volume.", where=options.app, hint=hint)
     require_components(options.components, {each.spec.component for each in holders}, options.app)
@@ -27,7 +29,7 @@ def plan_backup(id: str, instances: Sequence[DataInstance], options: BackupOptio
         sharing = [group for group in groups if any({*each.keys} & {*holder.keys} for each in group)]
         groups = [group for group in groups if group not in sharing]
         groups.append([*(each for group in sharing for each in group), holder])
-    return BackupPlan(id=id, groups=tuple(map(_plan_group, groups)))
+    return BackupPlan(id=id, resources=resources, groups=tuple(map(_plan_group, groups)))
 
 
 def apply_plan(backup: Backup, plan: BackupPlan, instances: Sequence[DataInstance]) -> Backup:

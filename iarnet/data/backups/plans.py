@@ -45,6 +45,7 @@ async def build_backup(store: Store, request: BackupRequest, *, run_id: str, act
         resource=ResourceOrigin(type=resource.type, settings=resource.settings) if resource else None,
         target=target,
         cause=request.cause,
+        parent_id=request.parent_id,
         actor=actor,
         run_id=run_id,
         created_at=now,

@@ -3,6 +3,7 @@
 from contextlib import suppress
 from datetime import datetime
 
+from iarnet.data.backups.bound_resources import list_resource_backups
 from iarnet.data.backups.fence import describe_incomplete, list_incomplete
 from iarnet.data.backups.verification import apply_checks
 from iarnet.errors import BackupError, Cancelled, NotFound, StaleEpoch
@@ -23,13 +24,23 @@ async def finish_backup(store: Store, id: str, failure: DeploymentFailure | None
     """Record the result of a backup unless it has one, and return the backup."""
     if (backup := await store.backups.get(id)).status != "running":
         return backup
+    result = await conclude_backup(store, backup, failure, now)
+    backup = await store.backups.update(id, lambda stored: result if stored.status == "running" else stored)
+    await _add_event(store, backup, "backup", now)
+    return backup
+
+
+async def conclude_backup(store: Store, backup: Backup, failure: DeploymentFailure | None, now: datetime) -> Backup:
+    """Return a backup with its result, without storing it."""
+    if backup.status != "running":
+        return backup
     if not failure and len(backup.parts) < backup.planned_parts:
         failure = _SKIPPED_STEP
     failure = failure or _describe_inconsistency(backup)
     result = {"status": _judge_backup(backup, failure), "failure": failure, "finished_at": now}
-    backup = await store.backups.update(id, lambda b: b.model_copy(update=result) if b.status == "running" else b)
-    await _add_event(store, backup, "backup", now)
-    return backup
+    # Its retention decides on the backups of its resources too.
+    fallbacks = [each.app for each in await list_resource_backups(store, backup) if each.fallbacks]
+    return backup.model_copy(update={**result, "fallbacks": (*backup.fallbacks, *fallbacks)})
 
 
 async def finish_restore(store: Store, id: str, failure: DeploymentFailure | None, now: datetime) -> Restore:

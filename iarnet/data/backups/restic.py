@@ -13,6 +13,8 @@ from contextlib import aclosing, asynccontextmanager, suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from pydantic import AwareDatetime, BaseModel
+
 from iarnet.errors import (
     BackupCorrupt,
     BackupError,
@@ -43,6 +45,14 @@ _UNREACHABLE = ("connection refused", "connection reset", "no such host", "timeo
 _MISSING = ("no such file", "does not exist")
 # The lines of a Go stack trace: a function and, indented below it, its file; or the heading of a goroutine.
 _STACK_TRACE = re.compile(r"^(?:.*\n)?[ \t]+\S+\.(?:go|s):\d+.*$|^goroutine \d+ .*$", re.MULTILINE)
+
+
+class Snapshot(BaseModel):
+    """An entry of `restic snapshots`."""
+
+    id: str
+    time: AwareDatetime
+    tags: tuple[str, ...]
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -135,6 +145,19 @@ class ResticRepository:
         if previous:
             yield previous
 
+    async def read_file(self, snapshot: str, path: str, limit: int) -> bytes:
+        """Return a file of at most `limit` bytes, whose checksum is unknown. Raises as `read`."""
+        content = bytearray()
+        async with self._start("--no-lock", "dump", snapshot, f"/{path}") as (process, errors):
+            assert process.stdout
+            while chunk := await process.stdout.read(_CHUNK_BYTES):
+                content += chunk
+                if len(content) > limit:
+                    raise self._explain(f"{path} is larger than {limit} bytes", is_reading=True)
+            if await process.wait():
+                raise self._explain(await errors, is_reading=True)
+        return bytes(content)
+
     async def check(self, stream: StoredStream) -> None:
         """Read a stored file to its end. Raises as `read`."""
         async with aclosing(self.read(stream)) as chunks:
@@ -150,10 +173,12 @@ class ResticRepository:
 
     async def list_tags(self, tag: str) -> dict[str, list[str]]:
         """Return all tags of the snapshots that have one tag, by ID. The repository may be read-only."""
-        found = json.loads(
-            await self._run("--no-lock", "snapshots", "--json", f"--tag={tag}", timeout_s=_OPEN_TIMEOUT_S)
-        )
-        return {snapshot["id"]: snapshot["tags"] for snapshot in found or ()}
+        return {snapshot.id: [*snapshot.tags] for snapshot in reversed(await self.list_tagged(tag))}
+
+    async def list_tagged(self, tag: str) -> list[Snapshot]:
+        """Return the snapshots that have a tag, newest first. The repository may be read-only."""
+        found = await self._run("--no-lock", "snapshots", "--json", f"--tag={tag}", timeout_s=_OPEN_TIMEOUT_S)
+        return sorted(map(Snapshot.model_validate, json.loads(found) or ()), key=lambda each: each.time, reverse=True)
 
     async def delete(self, snapshots: Collection[str]) -> None:
         """Delete snapshots, and all data that no other snapshot uses. This locks the repository exclusively."""

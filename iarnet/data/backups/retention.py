@@ -16,9 +16,11 @@ def select_expired(backups: Iterable[Backup], retention: Retention) -> list[Back
     is partial, or has the files of a failed server, never displaces a better one. The newest one that passed its
     checks stays too, because all later ones may have copied the same damage.
 
-    Corrupt backups stay, because parts of them may still be readable.
+    Corrupt backups stay, because parts of them may still be readable. So do those of other nodes.
     """
-    scheduled = sorted((b for b in backups if b.cause == "schedule"), key=lambda b: b.created_at, reverse=True)
+    scheduled = sorted(
+        (b for b in backups if b.cause == "schedule" and not b.is_imported), key=lambda b: b.created_at, reverse=True
+    )
     expired = [each for each in scheduled if each.status == "failed"][_KEPT_FAILURES:]
     for repository_id in dict.fromkeys(each.repository_id for each in scheduled):
         usable = [b for b in scheduled if b.status in ("succeeded", "partial") and b.repository_id == repository_id]

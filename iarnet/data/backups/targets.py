@@ -1,6 +1,7 @@
 """The targets of a project, and the restic repositories behind them."""
 
 import asyncio
+from contextlib import suppress
 from pathlib import Path
 from urllib.parse import urlsplit
 from weakref import WeakValueDictionary
@@ -52,10 +53,23 @@ class BackupTargets:
                 await self._secrets.ensure(target.key_secret, _KEY_LENGTH)
             repository = await self._connect(target)
             found = await repository.open(create=not target.repository_id)
-        if target.repository_id not in ("", found):
-            hint = "Check that the right disk or bucket is in place, or add it as a new target."
-            raise BackupError(f"The backup target {name} now holds another repository.", where=name, hint=hint)
+        _require_same_repository(target, found)
         return repository, found
+
+    async def identify(self, target: BackupTarget) -> str:
+        """Return the ID of a new target's repository, also if it is full. Raises as `open_for_writing`."""
+        try:
+            return (await self.open_for_writing(target.project, target.name))[1]
+        except BackupTargetFull:
+            with suppress(NotFound):
+                return await (await self._connect(target)).read_id()
+            raise
+
+    async def open_for_listing(self, target: BackupTarget) -> ResticRepository:
+        """Return a target's repository without writing a lock. Raises as `open_for_writing`."""
+        repository = await self._connect(target)
+        _require_same_repository(target, await repository.read_id())
+        return repository
 
     async def open_for_reading(self, backup: Backup) -> ResticRepository:
         """Return the repository that holds a backup, also if it is too full for a lock.
@@ -102,6 +116,13 @@ class BackupTargets:
 def build_local_target(directory: Path, project: str) -> BackupTarget:
     """Return a project's `local` target."""
     return BackupTarget(name=LOCAL_TARGET, project=project, kind="directory", location=str(directory / project))
+
+
+def _require_same_repository(target: BackupTarget, found: str) -> None:
+    name = target.name
+    if target.repository_id not in ("", found):
+        hint = "Check that the right disk or bucket is in place, or add it as a new target."
+        raise BackupError(f"The backup target {name} now holds another repository.", where=name, hint=hint)
 
 
 async def _require_reachable(target: BackupTarget) -> None:

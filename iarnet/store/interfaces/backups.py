@@ -20,6 +20,15 @@ class BackupRepository(Protocol):
         """
         ...
 
+    async def save_imported(self, backup: Backup) -> None:
+        """Store a backup that was found in a target, unless its ID is that of another or a readable one.
+
+        Its application's name is assigned to its project if it is free. Raises `NotFound` without its target.
+        """
+
+    async def forget_imported(self, id: str) -> None:
+        """Delete the records of a backup, unless an open restore needs it."""
+
     async def get(self, id: str) -> Backup:
         """Return a backup. Raises `NotFound`."""
         ...
@@ -35,7 +44,7 @@ class BackupRepository(Protocol):
         ...
 
     async def begin_deletion(self, id: str) -> Backup:
-        """Give a backup the status `deleting`, and return it.
+        """Give a backup and those of its bound resources the status `deleting`, and return it.
 
         Raises:
             NotFound: It does not exist.
@@ -120,7 +129,10 @@ class BackupPolicyRepository(Protocol):
         ...
 
     async def delete_target(self, project: str, name: str) -> None:
-        """Delete a target. Raises `NotFound`, or `Conflict` if a backup or an enabled schedule uses it."""
+        """Delete a target, and the records of its imported backups.
+
+        Raises `NotFound`, or `Conflict` if another backup, a restore or an enabled schedule uses it.
+        """
         ...
 
     async def save_schedule(self, schedule: BackupSchedule, *, replace: bool = True) -> BackupSchedule:

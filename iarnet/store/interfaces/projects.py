@@ -35,6 +35,9 @@ class ProjectRepository(Protocol):
             Conflict: It is the default project, or still holds something.
         """
 
+    async def claim_app_name(self, app: str, project: str) -> None:
+        """Assign an application name to a project. Raises `AlreadyExists` if another project has it."""
+
     async def find_claim_time(self, app: str) -> datetime | None:
         """Return when a name passed to its project from another one, or None if it never did."""
         ...

@@ -33,6 +33,19 @@ async def leave_incomplete(store: Store) -> Restore:
     return await finish_restore(store, RESTORE.id, FAILURE, MIDNIGHT)
 
 
+async def test_imported_backup_replaces_nothing_and_leaves_with_its_target(store: Store) -> None:
+    await store.projects.create("blue")
+    await store.apps.create("shop", GIT, project="blue")
+    await store.backup_policies.add_target(TARGET)
+    own = await store.backups.add(build_backup(project="blue"))
+    for number, app in ((1, "shop"), (2, "shop"), (3, "blog")):
+        await store.backups.save_imported(build_backup(number, app=app, target="nas", is_imported=True))
+    assert await store.projects.map_app_names() == {"shop": "blue", "blog": "default"}
+    assert len(await store.backups.list_backups()) == 3
+    await store.backup_policies.delete_target("default", "nas")
+    assert await store.backups.list_backups() == [own]
+
+
 async def test_backup_outlives_its_application_and_keeps_its_name(store: Store) -> None:
     await store.projects.create("blue")
     await store.apps.create("shop", GIT, project="blue")

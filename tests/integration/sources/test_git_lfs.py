@@ -7,17 +7,19 @@ import io
 import json
 import os
 import shlex
+import shutil
 import subprocess
 import tarfile
 import threading
-from collections.abc import Iterator
+from collections.abc import AsyncIterator, Iterator
 from contextlib import contextmanager
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
 import pytest
 
-from iarnet.errors import AccessDenied, InvalidUrl, RepositoryNotFound, SourceTooLarge
+from iarnet.errors import AccessDenied, InvalidUrl, RepositoryNotFound, SourceError, SourceTooLarge
+from iarnet.models.source import GitSource
 from iarnet.runtime.ssrf_guard import HostAllowlist
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from iarnet.sources.git import GitFetchLimits, GitSourceStore
@@ -248,3 +250,26 @@ async def test_ssh_server_grants_access(tmp_path: Path, repo: Repo, tls_server: 
         assert shlex.split(sshd.commands()[-1]) == ["git-lfs-authenticate", str(repo.path), "download"]
     assert server.requests[0] == ("/info/lfs/objects/batch", "RemoteAuth granted")
     assert await read_archived(sources, tree) == CONTENT
+
+
+async def test_exported_commit_needs_no_server(tmp_path: Path, repo: Repo) -> None:
+    async def stream(content: bytes) -> AsyncIterator[bytes]:
+        yield content
+
+    (library := Repo(tmp_path / "library")).put("lib.py", "lib")
+    library.commit()
+    library.commit("with a parent")
+    add_local_content(repo)
+    repo.git("submodule", "add", "-q", library.url, "vendor")
+    old, new = (GitSourceStore(tmp_path / name, allow_file=True) for name in ("old", "new"))
+    source = await old.fetch("shop", GitSource(url=repo.url), repo.commit())
+    shutil.rmtree(repo.path)
+    await old.export_commit(source, archive := io.BytesIO())
+
+    with pytest.raises(SourceError):
+        await new.import_commit(source, stream(archive.getvalue().replace(b"PACK", b"JUNK")))
+    await new.import_commit(source, stream(archive.getvalue()))
+    assert await read_archived(new, source.tree) == CONTENT
+    assert await read_archived(new, source.tree, "vendor/lib.py") == b"lib"
+    await new.export_commit(source, again := io.BytesIO())
+    assert again.getvalue() == archive.getvalue()

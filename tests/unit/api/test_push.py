@@ -13,6 +13,7 @@ from api.context import ApiContext
 from api.routes.push import BODY_LIMITS, WEBHOOK_PATH
 from iarnet.apps.push.signatures import is_authentic
 from iarnet.models.source import GitSource
+from iarnet.models.webhook import PushTrigger
 from tests.support.webhooks import DELETED, HOSTS, Webhook, build_pull_request, build_push, sign
 from tests.unit.api.conftest import GIT
 
@@ -147,3 +148,13 @@ async def test_settings_without_an_effect_are_refused(
         assert (await client.put(SETTINGS, json=body)).status_code == 400
     await api_context.store.apps.set_git("shop", GitSource(url=GIT.url, ref="a" * 40))
     assert (await client.put(SETTINGS, json={})).status_code == 409
+
+
+async def test_paused_trigger_ignores_webhooks_until_it_is_enabled(
+    api_context: ApiContext, client: httpx.AsyncClient, secret: str
+) -> None:
+    await api_context.store.pushes.save_trigger(PushTrigger(app="shop", is_paused=True))
+    assert (await send(client, build_pull_request("github", secret, "opened"))).json()["status"] == "ignored"
+    assert not await api_context.store.pushes.list_open_deliveries()
+    await client.put(SETTINGS, json={})
+    assert (await send(client, build_push("github", secret))).json()["status"] == "pending"

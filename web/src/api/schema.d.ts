@@ -2127,7 +2127,8 @@ export interface paths {
          * Restore a backup
          * @description Verify a backup, back up the current data, and replace it. The backup stays within its project.
          *
-         *     An application that is not running is started. Creating a resource also needs the permission `resource.create`.
+         *     An application that is not running is started. One that is missing is created with the backup's configuration,
+         *     secrets and bound resources, which needs the same permissions as setting them. Its triggers stay paused.
          */
         post: operations["restoreBackup"];
         delete?: never;
@@ -2213,9 +2214,30 @@ export interface paths {
          * Add a backup target
          * @description Open the restic repository at a location, or create one, and store the target if that works.
          *
-         *     A directory, an HTTP URL and a private address also need the permission `node.store_backups`.
+         *     The backups in it are then listed. A directory, an HTTP URL and a private address also need the permission
+         *     `node.store_backups`.
          */
         post: operations["addBackupTarget"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/backup-targets/scan": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Find the backups of other nodes
+         * @description Bring the list of backups up to date with the added targets now. The node also does so every 15 minutes.
+         */
+        post: operations["scanBackupTargets"];
         delete?: never;
         options?: never;
         head?: never;
@@ -2234,7 +2256,7 @@ export interface paths {
         post?: never;
         /**
          * Remove a backup target
-         * @description Remove a target that holds no backup. Its repository stays, and so does its key, for a target of that name.
+         * @description Remove a target that holds only imported backups. Its repository and key stay, for a target of that name.
          */
         delete: operations["removeBackupTarget"];
         options?: never;
@@ -7451,6 +7473,9 @@ export interface components {
          *         status: A `partial` backup lacks parts, or has an inconsistent one. What it has can be restored.
          *         fallbacks: The servers whose files were copied because they or their dumps had failed.
          *         planned_parts: The number of parts without which it cannot succeed.
+         *         parent_id: With the cause `binding`, the backup of the bound application, with which it is deleted.
+         *         manifest: The restic snapshot that describes it; empty until that is stored.
+         *         is_imported: It was found in its target, so it is deleted only on request.
          *         node: The node that wrote it.
          *         repository_id: The ID of the restic repository; empty before anything was written.
          *         failure: Why it failed, is partial or corrupt, or could not be deleted yet.
@@ -7482,7 +7507,7 @@ export interface components {
              * @default manual
              * @enum {string}
              */
-            cause: "manual" | "schedule" | "upgrade" | "restore";
+            cause: "manual" | "schedule" | "upgrade" | "restore" | "binding";
             /**
              * Status
              * @default running
@@ -7515,6 +7540,18 @@ export interface components {
              * @default 0
              */
             size_bytes: number;
+            /** Parent Id */
+            parent_id: string | null;
+            /**
+             * Manifest
+             * @default
+             */
+            manifest: string;
+            /**
+             * Is Imported
+             * @default false
+             */
+            is_imported: boolean;
             /**
              * Node
              * @default
@@ -10753,11 +10790,6 @@ export interface components {
          */
         CreateRouteBody: {
             /**
-             * App
-             * @example shop
-             */
-            app: string;
-            /**
              * Component
              * @example api
              */
@@ -10821,6 +10853,11 @@ export interface components {
              * @description Maximum retries of a request that reached no backend; null retries for up to 30 s.
              */
             retries?: number | null;
+            /**
+             * App
+             * @example shop
+             */
+            app: string;
             /**
              * Id
              * @example orders-canary
@@ -16914,6 +16951,7 @@ export interface components {
          *
          *     `ref` is the branch or tag that it follows; empty means the default branch. `webhook_path` is null without a
          *     webhook, and `poll_interval_s` without polling. `secret` is returned only by the request that generates it.
+         *     After a restore from a backup, the settings are there but not `enabled`.
          */
         PushView: {
             /**
@@ -18113,7 +18151,7 @@ export interface components {
         RestoreOptions: {
             /**
              * Into
-             * @description The application or resource that gets the data; by default the one that it came from. For the backup of a resource, an unused name creates a resource with the same type and settings.
+             * @description The application or resource that gets the data; by default the one that it came from. An unused name is created from the backup.
              */
             into?: string | null;
             /**
@@ -18813,11 +18851,6 @@ export interface components {
          */
         RouteBody: {
             /**
-             * App
-             * @example shop
-             */
-            app: string;
-            /**
              * Component
              * @example api
              */
@@ -18881,6 +18914,11 @@ export interface components {
              * @description Maximum retries of a request that reached no backend; null retries for up to 30 s.
              */
             retries?: number | null;
+            /**
+             * App
+             * @example shop
+             */
+            app: string;
         };
         /**
          * RouteList
@@ -20015,7 +20053,10 @@ export interface components {
          * @description A file in a restic snapshot. `restic dump SNAPSHOT /PATH` prints it.
          */
         StoredStream: {
-            /** Snapshot */
+            /**
+             * Snapshot
+             * @example 4bba301e
+             */
             snapshot: string;
             /** Path */
             path: string;
@@ -26336,6 +26377,28 @@ export interface operations {
                 content: {
                     "application/json": components["schemas"]["BackupTarget"];
                 };
+            };
+            default: components["responses"]["Problem"];
+        };
+    };
+    scanBackupTargets: {
+        parameters: {
+            query?: {
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
             };
             default: components["responses"]["Problem"];
         };

@@ -2,6 +2,7 @@ import { useQuery } from "@tanstack/react-query";
 import { useState } from "react";
 import { useCan } from "@/access";
 import { api, unwrap } from "@/api/client";
+import { ApiError } from "@/api/errors";
 import { Alert, Checkbox, ConfirmDialog, Problem, useTrackRun } from "@/components";
 import { useDataOwners } from "@/features/resources/queries";
 import { DataOwnerField, NameField } from "@/features/resources/ResourceFields";
@@ -88,13 +89,23 @@ export function RestoreDialog({ backup, onClose }: BackupDialogProps) {
   const [selected, setSelected] = useState(all);
   const [safety, setSafety] = useState("");
   const [allowsDamaged, setAllowsDamaged] = useState(false);
-  const exists = !!owners.data?.some((each) => each.name === name && each.project === backup.project);
-  const canCreate = !!backup.resource && can("resource.create", backup.project);
+  // A deleted application may have left its volumes, which the node reports.
+  const [nameWithData, setNameWithData] = useState<string>();
+  const exists =
+    name === nameWithData || !!owners.data?.some((each) => each.name === name && each.project === backup.project);
+  const canCreate = backup.resource
+    ? can("resource.create", backup.project)
+    : !!backup.manifest && can("app.create", backup.project);
   const components = selected.length === all.length ? [] : selected;
   const safetyBackup = (exists && safety) || undefined;
   async function restore() {
     const body = { into: name, components, replace: exists, safety_backup: safetyBackup, allow_damaged: allowsDamaged };
-    const { run } = await unwrap(api.POST("/api/v1/backups/{backup_id}/restore", { ...selectBackup(backup), body }));
+    const { run } = await unwrap(
+      api.POST("/api/v1/backups/{backup_id}/restore", { ...selectBackup(backup), body }),
+    ).catch((error) => {
+      if (error instanceof ApiError && error.code === "ConfirmationRequired") setNameWithData(name);
+      throw error;
+    });
     track({ run, pending: t("restore.pending", { name }), done: t("restore.done", { name }) });
   }
   const isKnown = !!owners.data && isValidName(name);
@@ -108,7 +119,7 @@ export function RestoreDialog({ backup, onClose }: BackupDialogProps) {
       description={t("origin", { name: backup.app, time: formatDateTime(backup.created_at) })}
       confirmLabel={t("restore.label")}
       confirmText={exists ? name : undefined}
-      disabled={!isKnown || !selected.length || !(exists || canCreate)}
+      disabled={!isKnown || (all.length > 0 && !selected.length) || !(exists || canCreate)}
       cli={[
         ...["backups", "restore", backup.id],
         ...option("--as", name === backup.app ? undefined : name),

@@ -23,6 +23,7 @@ export function BackupPanel({ backup, actions, onClose }: { backup: Backup; acti
     { label: t("owner"), value: backup.resource ? `${backup.app} (${backup.resource.type})` : backup.app },
     { label: t("target"), value: backup.target },
     { label: t("created"), value: `${formatDateTime(backup.created_at)} · ${t(`causes.${backup.cause}`)}` },
+    ...(backup.is_imported ? [{ label: t("schedules.retention"), value: t("imported") }] : []),
     { label: t("actor"), value: backup.actor },
     { label: t("checked"), value: backup.checked_at ? <RelativeTime time={backup.checked_at} /> : t("unchecked") },
     { label: t("verified"), value: backup.verified_at ? <RelativeTime time={backup.verified_at} /> : t("never") },

@@ -27,7 +27,7 @@ export function AddTargetDialog({ onClose }: { onClose: () => void }) {
   const t = useT();
   const [name, setName] = useState("");
   const [kind, setKind] = useState<Target["kind"]>("s3");
-  const [form, setForm] = useState({ location: "", region: "", accessKey: "", secretKey: "" });
+  const [form, setForm] = useState({ location: "", region: "", accessKey: "", secretKey: "", key: "" });
   const bind = (key: keyof typeof form) => ({
     value: form[key],
     onChange: (event: { target: { value: string } }) => setForm({ ...form, [key]: event.target.value }),
@@ -38,7 +38,8 @@ export function AddTargetDialog({ onClose }: { onClose: () => void }) {
     access_key_secret: `${prefix}/access-key`,
     secret_key_secret: `${prefix}/secret-key`,
   };
-  const body = { name, location: form.location.trim(), ...(kind === "s3" && bucket) };
+  const key_secret = form.key.trim() ? `${prefix}/key` : undefined;
+  const body = { name, location: form.location.trim(), key_secret, ...(kind === "s3" && bucket) };
   async function add() {
     const { targets } = await unwrap(api.GET("/api/v1/backup-targets"));
     // The node refuses a name that is taken, but only after its target's credentials would have been overwritten.
@@ -46,7 +47,13 @@ export function AddTargetDialog({ onClose }: { onClose: () => void }) {
       await storeSecret(bucket.access_key_secret, form.accessKey);
       await storeSecret(bucket.secret_key_secret, form.secretKey);
     }
-    await api.POST("/api/v1/backup-targets", { body });
+    if (key_secret) await storeSecret(key_secret, form.key);
+    try {
+      await api.POST("/api/v1/backup-targets", { body });
+    } finally {
+      // The target has its own copy, and every deployer could read this one.
+      if (key_secret) await api.DELETE("/api/v1/secrets/{name}", { params: { path: { name: key_secret } } });
+    }
     toast.success(t("targets.added", { name }), t("targets.keyAdvice"));
   }
   return (
@@ -63,6 +70,7 @@ export function AddTargetDialog({ onClose }: { onClose: () => void }) {
         ...option("--access-key", body.access_key_secret),
         ...option("--secret-key", body.secret_key_secret),
         ...option("--region", body.region),
+        ...option("--key", key_secret),
       ]}
       onConfirm={add}
     >
@@ -101,6 +109,9 @@ export function AddTargetDialog({ onClose }: { onClose: () => void }) {
           </Field>
         </>
       )}
+      <Field label={t("targets.existingKey")} hint={t("targets.existingKeyHint")}>
+        <Input type="password" autoComplete="new-password" {...bind("key")} />
+      </Field>
     </ConfirmDialog>
   );
 }

@@ -1,8 +1,22 @@
-import { useQuery } from "@tanstack/react-query";
-import { KeyRound, Plus, Trash2 } from "lucide-react";
+import { useMutation, useQuery } from "@tanstack/react-query";
+import { KeyRound, Plus, RefreshCw, Trash2 } from "lucide-react";
 import { useState } from "react";
 import { Can } from "@/access";
-import { Button, Card, CardHeader, IconButton, Page, ProjectBadge, QueryState, Table, Td, Th } from "@/components";
+import { api } from "@/api/client";
+import {
+  Button,
+  Card,
+  CardHeader,
+  IconButton,
+  Page,
+  Problem,
+  ProjectBadge,
+  QueryState,
+  Table,
+  Td,
+  Th,
+  toast,
+} from "@/components";
 import { BackupsHeader } from "./BackupsHeader";
 import { useT } from "./locales";
 import { type Target, targetsQuery } from "./queries";
@@ -16,19 +30,32 @@ export default function TargetsPage() {
   const query = useQuery(targetsQuery);
   const [dialog, setDialog] = useState<OpenDialog>();
   const close = () => setDialog(undefined);
-  const addButton = (
-    <Can action="backup.manage_targets">
-      <Button variant="primary" onClick={() => setDialog({ name: "add" })}>
-        <Plus />
-        {t("targets.add")}
-      </Button>
-    </Can>
+  const scan = useMutation({
+    mutationFn: () => api.POST("/api/v1/backup-targets/scan"),
+    onSuccess: () => toast.success(t("targets.scanned")),
+  });
+  const actions = (
+    <>
+      <Can action="backup.create">
+        <Button loading={scan.isPending} onClick={() => scan.mutate()}>
+          <RefreshCw />
+          {t("targets.scan")}
+        </Button>
+      </Can>
+      <Can action="backup.manage_targets">
+        <Button variant="primary" onClick={() => setDialog({ name: "add" })}>
+          <Plus />
+          {t("targets.add")}
+        </Button>
+      </Can>
+    </>
   );
   return (
     <Page>
       <BackupsHeader />
+      {scan.error && <Problem error={scan.error} />}
       <Card>
-        <CardHeader title={t("targets.title")} description={t("targets.description")} actions={addButton} />
+        <CardHeader title={t("targets.title")} description={t("targets.description")} actions={actions} />
         <QueryState query={query}>
           {(targets) => (
             <Table stacked label={t("targets.title")}>

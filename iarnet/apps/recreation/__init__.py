@@ -1,0 +1,1 @@
+"""Creating an application that the node lacks from the manifest of a backup (decision 0262)."""
