@@ -156,7 +156,8 @@ async def test_restore_writes_nothing_after_a_newer_change(store: Store) -> None
 
 
 async def test_skipped_steps_are_not_a_success(store: Store) -> None:
-    await store.backups.add(build_backup())
+    stream = {"snapshot": "4bba301e", "path": "shop.db.dump", "size_bytes": 1, "sha256": ""}
+    await store.backups.add(build_backup(parts=[{"component": "db", "stream": stream}]))
     empty = await store.backups.add(build_backup(2, status="running", planned_parts=1))
     assert (await finish_backup(store, empty.id, None, MIDNIGHT)).status == "failed"
     await store.backups.add_restore(RESTORE)

@@ -3,15 +3,19 @@
 import json
 import traceback
 from contextlib import aclosing
+from functools import partial
 from pathlib import Path
 from typing import Any
 
 import pytest
 
+from iarnet.apps.recreation.resources import ResourceRecreator
 from iarnet.apps.recreation.secrets import add_secrets, map_secret_names
 from iarnet.data.backups.manifests import parse_manifest
-from iarnet.errors import BackupCorrupt, BackupTooNew, Conflict
-from iarnet.models.backup_manifest import BackupManifest
+from iarnet.data.resources.catalog import ResourceCatalog
+from iarnet.errors import BackupCorrupt, BackupTooNew, Conflict, InvalidUrl
+from iarnet.models.backup import Restore, RestoreRequest
+from iarnet.models.backup_manifest import BackupManifest, BoundResource
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from tests.support.data.backups import MIDNIGHT
 from tests.support.stores import new_store
@@ -96,3 +100,24 @@ async def test_existing_secrets_are_neither_overwritten_nor_deleted() -> None:
             raise Conflict("A later step has failed.")
     assert (await secrets.get("payments/key"), await secrets.get_version("new")) == ("current", None)
     assert notes == ["The secret payments/key keeps its value, which is not the backup's."]
+
+
+async def test_external_resource_on_a_private_address_needs_the_permission(tmp_path: Path) -> None:
+    secrets = EncryptedSecretStore(MemoryCiphertextStore(), bytes(32))
+    bound = BoundResource(kind="external", type="postgres", url="postgresql://app@10.0.0.5/app", password=SECRET)
+    restore = Restore(id=ID, backup_id=ID, app="shop", actor="ann", run_id="run", created_at=MIDNIGHT)
+    async with aclosing(await new_store(tmp_path / "iarnet.db", lambda: MIDNIGHT)) as store:
+        create = partial(
+            ResourceRecreator,
+            store=store,
+            secrets=secrets,
+            catalog=ResourceCatalog(),
+            restore=restore,
+            project="default",
+        )
+        denied = RestoreRequest(app="shop", backup_id=ID, denied_actions=("node.attach_resources",))
+        with pytest.raises(InvalidUrl):
+            await create(request=denied).prepare("main", bound)
+        await create(request=RestoreRequest(app="shop", backup_id=ID)).prepare("main", bound)
+        resource = await store.resources.get("main")
+    assert (resource.url, await secrets.get(resource.password_secret or "")) == (bound.url, SECRET)
