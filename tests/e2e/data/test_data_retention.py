@@ -1,19 +1,21 @@
-"""No sequence of changes loses data, in any kind of mount, on a node with two engines.
+"""No sequence of changes loses data, in any kind of mount or under writes.
 
 The examples are the same in every run, and a failure prints its steps. `HYPOTHESIS_PROFILE=deep` runs more and random
 ones; repeat such a run with the `@reproduce_failure` decorator that it prints.
 """
 
+import json
 import os
 import secrets
 import shutil
+import string
 import tempfile
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, replace
 from io import BytesIO
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 import docker
 import pytest
@@ -22,7 +24,9 @@ from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, rule, run_state_machine_as_test
 
 from tests.conftest import skip_missing
-from tests.support.node.harness import NodeProcess, run_node, until
+from tests.support.data.backups import require_restic
+from tests.support.data.record_service import FILES, RecordWriter
+from tests.support.node.harness import HTTP, NodeProcess, run_node, until
 from tests.support.node.repository import repository
 from tests.support.providers.docker_engine import IMAGE, sweeping_client
 from tools.chaos.engine_faults import PrivateDockerd
@@ -48,6 +52,7 @@ ACTIONS = (
     "rename store",
     "rename web",
 )
+OPERATIONS = ("canary", "backup", "abort", "variable", "restore", "promote", "prune", "rollback", "rotate", "stop")
 
 
 @dataclass(frozen=True)
@@ -88,19 +93,38 @@ class Cluster:
     directory: Path
 
 
-class DataRetentionMachine(RuleBasedStateMachine):
+class ActionMachine(RuleBasedStateMachine):
+    """One application, and the actions that take turns on it."""
+
+    def __init__(self, node: NodeProcess, directory: Path) -> None:
+        super().__init__()
+        self.node = node
+        self.app = f"a{secrets.token_hex(2)}-{self.node.name}"
+        self.source = repository(directory / self.app)
+        self.actions: list[str] = []
+        self.is_running = False
+
+    @rule(skip=st.integers(0, len(ACTIONS) - 1))
+    def apply_next_action(self, skip: int) -> None:
+        """Prefer the actions that ran least recently, so that a few steps cover all of them."""
+        action = self.actions.pop(skip // 3)
+        self.actions.append(action)
+        note(f"# {action}")
+        self.apply(action)
+
+    def apply(self, action: str) -> None:
+        raise NotImplementedError
+
+
+class DataRetentionMachine(ActionMachine):
     """One application whose markers must outlast every step."""
 
     def __init__(self, cluster: Cluster, provider: str) -> None:
-        super().__init__()
-        self.provider = provider
-        self.cluster, self.node = cluster, cluster.node
-        self.app = f"a{secrets.token_hex(2)}-{self.node.name}"
-        self.source = repository(cluster.directory / self.app)
+        super().__init__(cluster.node, cluster.directory)
+        self.cluster, self.provider = cluster, provider
         self.committed = Project()
         self.revisions: dict[int, Project] = {}
         self.revision = 0
-        self.is_running = False
 
     @initialize(actions=st.permutations(ACTIONS))
     def deploy_and_write_markers(self, actions: list[str]) -> None:
@@ -119,14 +143,6 @@ class DataRetentionMachine(RuleBasedStateMachine):
         for role, paths in MARKERS.items():
             self.execute(role, "sh", "-c", 'for path; do echo "$path" > "$path"; done', "sh", *paths)
         self.commit(store_memory_mib=32)
-
-    @rule(skip=st.integers(0, len(ACTIONS) - 1))
-    def apply_next_action(self, skip: int) -> None:
-        """Prefer the actions that ran least recently, so that a few steps cover all of them."""
-        action = self.actions.pop(skip // 3)
-        self.actions.append(action)
-        note(f"# {action}")
-        self.apply(action)
 
     def apply(self, action: str) -> None:
         if action == "edit":
@@ -202,6 +218,172 @@ class DataRetentionMachine(RuleBasedStateMachine):
         return str(result.output.decode())
 
 
+class Version(NamedTuple):
+    release: int
+    flags: str = ""
+
+
+@dataclass(frozen=True)
+class Snapshot:
+    """A backup, which must have the records `included`, and none that was sent after `latest`."""
+
+    id: str
+    included: frozenset[int]
+    latest: int
+
+
+class OperationsMachine(ActionMachine):
+    """An application with a migration, SQLite and a bound PostgreSQL, which clients write to during every step."""
+
+    def __init__(self, node: NodeProcess, directory: Path) -> None:
+        super().__init__(node, directory)
+        self.database = f"db-{self.app}"
+        self.owners = {"notes": self.app, "web": self.database}
+        self.commits: list[str] = []
+        self.flags = ""
+        self.stable = Version(0)
+        self.candidate: Version | None = None
+        self.served: dict[int, Version] = {}
+        self.writers: dict[str, RecordWriter] = {}
+        self.snapshots: dict[str, Snapshot] = {}
+        self.discarded: dict[str, set[int]] = {component: set() for component in self.owners}
+
+    @initialize(actions=st.permutations(OPERATIONS))
+    def deploy_and_start_writing(self, actions: list[str]) -> None:
+        self.actions = actions
+        for name, text in FILES.items():
+            self.source.write(name, text)
+        self.commit()
+        self.node.ok("resources", "create", "postgres", self.database, "--set", "version=15")
+        self.node.ok("deploy", self.source.url, "--name", self.app)
+        self.node.ok("resources", "bind", self.database, self.app, "--replace", "postgres", "--no-copy-data")
+        self.is_running = True
+        for component in self.owners:
+            self.writers[component] = RecordWriter(self.node.address(self.app, component))
+            self.writers[component].start()
+
+    def apply(self, action: str) -> None:
+        if not self.is_running and action not in ("backup", "restore", "prune", "rotate"):
+            self.perform("start")
+        if self.is_running and not self.candidate and action in ("abort", "promote", "rotate", "stop"):
+            self.perform("canary")
+        if action == "restore" and not self.snapshots:
+            self.perform("backup")
+        getattr(self, action)()
+
+    def perform(self, action: str) -> None:
+        getattr(self, action)()
+        self.serves_the_named_revision_with_every_record()
+
+    def canary(self) -> None:
+        """Deploy a commit. A deployment applies every stored variable, also that of an aborted revision."""
+        self.candidate = Version(self.commit(), self.flags)
+        self.node.ok("deploy", self.app)
+
+    def variable(self) -> None:
+        base, flag = self.candidate or self.stable, string.ascii_uppercase[len(self.flags)]
+        self.flags += flag
+        self.candidate = Version(base.release, base.flags + flag)
+        self.node.ok("env", "set", self.app, f"FLAG_{flag}=on")
+
+    def abort(self) -> None:
+        self.node.ok("rollout", "abort", self.app)
+        self.candidate = None
+
+    def promote(self) -> None:
+        self.node.ok("rollout", "promote", self.app, "--force")
+        self.stable, self.candidate = self.candidate or self.stable, None
+
+    def rollback(self) -> None:
+        """Return to the oldest revision, whose image may be pruned and whose password may be outdated."""
+        self.node.ok("rollback", self.app, "--revision", str(min(self.served)))
+        self.stable, self.candidate = self.served[min(self.served)], None
+
+    def rotate(self) -> None:
+        self.node.ok("resources", "rotate", self.database, "--yes")
+        self.candidate = None
+
+    def prune(self) -> None:
+        self.node.ok("prune")
+
+    def stop(self) -> None:
+        self.node.ok("stop", self.app)
+        self.is_running, self.candidate = False, None
+
+    def start(self) -> None:
+        self.node.ok("start", self.app)
+        self.is_running = True
+
+    def backup(self) -> None:
+        for component, owner in self.owners.items():
+            included = self.list_required(component)
+            id = self.node.ok("--json", "backups", "create", owner).json["id"]
+            self.snapshots[component] = Snapshot(id, included, self.writers[component].latest)
+
+    def restore(self) -> None:
+        for component, snapshot in self.snapshots.items():
+            writer = self.writers[component]
+            later = {number for number in writer.acknowledged if number > snapshot.latest}
+            self.node.ok("backups", "restore", snapshot.id, "--yes")
+            self.discarded[component] = {*range(writer.latest + 1)} - snapshot.included
+            self.is_running = self.is_running or self.get_status()["status"] != "stopped"
+            if self.is_running:
+                assert not later & self.read_records(component), "the restore has replaced the data"
+
+    @invariant()
+    def serves_the_named_revision_with_every_record(self) -> None:
+        until(self.has_no_open_change, "every change has ended", 180)
+        status, newest = self.get_status(), self.candidate or self.stable
+        assert status["status"] == ("running" if self.is_running else "stopped")
+        assert status["commit"] == self.commits[newest.release]
+        if not self.is_running:
+            return
+        for component, versions in (("web", {self.stable, newest}), ("notes", {newest})):
+            required = self.list_required(component)
+            assert not required - self.read_records(component), f"{component} has lost records"
+            url = f"{status['addresses'][component]}/version"
+            assert {Version(*HTTP.get(url).json()) for _ in range(30)} == versions
+        if not self.candidate:
+            self.served[status["revision"]] = self.stable
+
+    def has_no_open_change(self) -> bool:
+        """Allow only the rollout that the model expects. The change that ends a rollout may outlast it."""
+        rollouts = self.node.api("GET", f"/api/v1/rollouts?app={self.app}").json()["rollouts"]
+        if sum(each["is_open"] for each in rollouts) != bool(self.candidate):
+            return False
+        return all(
+            "closeTime" in json.loads(described.out)["workflowExecutionInfo"]
+            for owner in self.owners.values()
+            for described in [self.node.temporal("workflow", "describe", "-w", f"change.{owner}", "-o", "json")]
+        )
+
+    def teardown(self) -> None:
+        try:
+            if self.writers and not self.is_running:
+                self.perform("start")
+        finally:
+            for writer in self.writers.values():
+                writer.close()
+            self.node.cli("delete", self.app, "--yes", "--delete-data")
+            self.node.cli("resources", "rm", self.database, "--yes", "--delete-data")
+
+    def commit(self) -> int:
+        self.commits.append(self.source.write("RELEASE", str(len(self.commits))).commit())
+        return len(self.commits) - 1
+
+    def get_status(self) -> dict[str, Any]:
+        return dict(self.node.ok("--json", "status", self.app).json)
+
+    def list_required(self, component: str) -> frozenset[int]:
+        return frozenset(self.writers[component].acknowledged) - self.discarded[component]
+
+    def read_records(self, component: str) -> set[int]:
+        writer = self.writers[component]
+        writer.url, count = self.node.address(self.app, component), len(writer.acknowledged)
+        until(lambda: len(writer.acknowledged) > count + 1, f"{component} accepts writes")
+        return {*HTTP.get(writer.url).raise_for_status().json()}
+
+
 @contextmanager
 def run_second_engine() -> Iterator[str]:
     with tempfile.TemporaryDirectory(prefix="ice-") as directory:
@@ -238,9 +420,7 @@ def cluster(tmp_path_factory: pytest.TempPathFactory, docker_url: str) -> Iterat
         yield Cluster(node, engines, image, tmp_path)
 
 
-@pytest.mark.timeout(1200)  # about 25 changes
-@pytest.mark.parametrize("provider", [LOCAL, SECOND])
-def test_markers_survive_any_sequence_of_changes(cluster: Cluster, provider: str) -> None:
+def run_machine(create: Callable[[], ActionMachine]) -> None:
     bounds = settings(
         max_examples=2 if settings().derandomize else 20,
         stateful_step_count=len(ACTIONS) + 2,
@@ -248,4 +428,19 @@ def test_markers_survive_any_sequence_of_changes(cluster: Cluster, provider: str
         suppress_health_check=list(HealthCheck),
         print_blob=True,
     )
-    run_state_machine_as_test(lambda: DataRetentionMachine(cluster, provider), settings=bounds)  # type: ignore[no-untyped-call]
+    run_state_machine_as_test(create, settings=bounds)  # type: ignore[no-untyped-call]
+
+
+@pytest.mark.timeout(1200)  # about 25 changes
+@pytest.mark.parametrize("provider", [LOCAL, SECOND])
+def test_markers_survive_any_sequence_of_changes(cluster: Cluster, provider: str) -> None:
+    run_machine(lambda: DataRetentionMachine(cluster, provider))
+
+
+@pytest.mark.timeout(1800)  # about 40 changes
+def test_acknowledged_writes_survive_any_sequence_of_operations(tmp_path: Path, docker_url: str) -> None:
+    require_restic()
+    with run_node(
+        tmp_path / "node", docker_url, IARNET_RETENTION__IMAGES="2", IARNET_RETENTION__AUTOMATIC="false"
+    ) as node:
+        run_machine(lambda: OperationsMachine(node, tmp_path))
