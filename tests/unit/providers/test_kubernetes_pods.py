@@ -7,14 +7,14 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from iarnet.errors import ProviderRefused
-from iarnet.models.component import Component, Volume
+from iarnet.models.component import Component, HealthCheck, Volume
 from iarnet.models.container import ContainerFile, ContainerOptions
 from iarnet.models.instance import InstanceSpec
 from iarnet.planning.resource_demands import placement_demand
 from iarnet.providers.kubernetes.controllers import Workload, build_controller, read_identity
 from iarnet.providers.kubernetes.events import list_transitions
 from iarnet.providers.kubernetes.names import KubernetesNames, is_label_value, is_service_name
-from iarnet.providers.kubernetes.pod_template import check_supported
+from iarnet.providers.kubernetes.pod_template import _build_probes, check_supported
 
 SPEC = InstanceSpec(
     name="iarnet-shop-web-r1-0",
@@ -104,3 +104,10 @@ def test_each_exit_of_a_crash_loop_is_reported_once() -> None:
     exited, waiting = build_workload(KILLED, restarts=1), {"waiting": {"reason": "CrashLoopBackOff"}}
     assert list(list_transitions(exited, build_workload(waiting, restarts=1))) == []
     assert [kind for kind, _ in list_transitions(exited, build_workload(KILLED, restarts=2))] == ["died"]
+
+
+@pytest.mark.parametrize(("kind", "failures"), [("web", 3), ("database", 33)])
+def test_liveness_probe_is_more_patient_with_data(kind: str, failures: int) -> None:
+    health = HealthCheck(type="tcp", port=5432, interval_s=10, retries=3)
+    probes = _build_probes(SPEC.model_copy(update={"kind": kind, "health": health}), [])
+    assert [probes[name]["failureThreshold"] for name in ("readinessProbe", "livenessProbe")] == [3, failures]
