@@ -304,7 +304,7 @@ class Snapshot(Value):
     Attributes:
         has_scratch: They have a copy in scratch volumes. Otherwise they are uploaded directly.
         is_consistent: That copy is of one point in time.
-        to_stop: The writers to stop for the next step, because the provider cannot freeze them.
+        to_stop: The writers to stop for the next step, because freezing them is impossible or not enough.
     """
 
     backup_id: BackupId

@@ -1,5 +1,6 @@
 """The plan of a backup: its dumps and volumes. Pure."""
 
+import re
 from collections.abc import Sequence
 from pathlib import PurePosixPath
 
@@ -7,7 +8,11 @@ from iarnet.data.backups.inventory import DataInstance
 from iarnet.data.backups.plans import require_components
 from iarnet.errors import Conflict
 from iarnet.models.backup import Backup, BackupOptions, BackupPlan, BackupRequest, PartSource, SourceGroup
+from iarnet.models.instance import InstanceSpec
 from iarnet.models.volume import build_volume_key
+
+# Redis and its forks either write at once, or lose their data when they stop. A configuration file may say either.
+_OTHER_PERSISTENCE = re.compile(r"""--appendonly\s+["']?yes|--save\s+(""|'')|\.conf\b""")
 
 
 def plan_backup(
@@ -40,6 +45,12 @@ def apply_plan(backup: Backup, plan: BackupPlan, instances: Sequence[DataInstanc
     failed = sorted({h.spec.component for h in instances if h.is_server and h.has_failed and h.spec.name in copied})
     notes = tuple(f"{component} had failed, so its files may be damaged." for component in failed)
     return backup.model_copy(update={"planned_parts": planned, "fallbacks": tuple(failed), "notes": notes})
+
+
+def saves_when_stopped(spec: InstanceSpec) -> bool:
+    """Return whether an instance is a cache that keeps its latest writes in memory, and saves them when it stops."""
+    words = (*(spec.entrypoint or ()), *(spec.command or ()))
+    return spec.kind == "cache" and not _OTHER_PERSISTENCE.search(" ".join(word or "''" for word in words))
 
 
 def _plan_group(holders: Sequence[DataInstance]) -> SourceGroup:

@@ -6,6 +6,7 @@ from contextlib import aclosing, asynccontextmanager
 from dataclasses import dataclass
 from math import inf
 
+from iarnet.data.backups.backup_plan import saves_when_stopped
 from iarnet.data.backups.freeze import Freeze, freeze_instances
 from iarnet.data.backups.inventory import list_users, load_data_instances
 from iarnet.data.backups.restic import ResticRepository
@@ -60,11 +61,17 @@ class Snapshotter:
             await self.remove(backup)
             note = f"{', '.join(snapshot.keys)} had no scratch copy, which prolongs the pause. {error.message}"
             await self.store.backups.update(backup.id, lambda stored: stored.with_note(note))
-        if snapshot.is_consistent or self.providers.get(snapshot.provider_id).info.capabilities.freezing:
-            return snapshot
         holders = await load_data_instances(self.store, self.catalog, backup.app)
+        dumped = {part.component for part in backup.parts if not part.volume}
+        unsaved = writers & {
+            h.spec.name for h in holders if saves_when_stopped(h.spec) and h.spec.component not in dumped
+        }
+        if snapshot.is_consistent and not unsaved:
+            return snapshot
+        names = unsaved if self.providers.get(snapshot.provider_id).info.capabilities.freezing else writers
         users = list_users(holders, {(snapshot.provider_id, key) for key in snapshot.keys})
-        return snapshot.model_copy(update={"to_stop": tuple(each for each in users if each.instance in writers)})
+        to_stop = tuple(each for each in users if each.instance in names)
+        return snapshot.model_copy(update={"is_consistent": False, "to_stop": to_stop})
 
     async def complete(self, backup: Backup, snapshot: Snapshot) -> Snapshot:
         """Bring the scratch volumes up to date, with all writers that still run frozen."""

@@ -142,7 +142,7 @@ def _add_fallback(backup: Backup, dump: PartSource, reason: str) -> Backup:
     """Plan the volumes that a dump covers in its place."""
     if dump.component in backup.fallbacks:
         return backup
-    note = f"The dump of {dump.component} failed, so the backup has only what it had written to its volumes: {reason}"
+    note = f"The dump of {dump.component} failed, so its volumes were copied instead: {reason}"
     planned = backup.planned_parts - 1 + len(dump.covers)
     update = {"fallbacks": (*backup.fallbacks, dump.component), "planned_parts": planned}
     return backup.with_note(note).model_copy(update=update)

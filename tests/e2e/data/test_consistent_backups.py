@@ -65,7 +65,11 @@ services:
     image: redis:7
     command: redis-server --appendonly yes --requirepass example
     volumes: ["cache:/data"]
-volumes: {db: {}, cache: {}, exports: {}}
+  sessions:
+    image: redis:7
+    command: sh -c 'exec docker-entrypoint.sh --requirepass example'
+    volumes: ["sessions:/data"]
+volumes: {db: {}, cache: {}, sessions: {}, exports: {}}
 """
 # `first` is never behind `second`, and at most one line ahead.
 APPENDER = "while :; do echo >> {0}/first; echo >> {0}/second; usleep 5000; done"
@@ -232,19 +236,22 @@ def test_failed_dump_falls_back_to_a_copy(running: NodeProcess, repositories: Pa
     redis = "REDISCLI_AUTH=example redis-cli"
     run_sql("CREATE TABLE kept AS SELECT 7")
     run_script(running, "pair", "echo kept > /exports/report", "db")
-    run_script(running, "pair", f"{redis} set note kept", "cache")
+    for component in ("cache", "sessions"):
+        run_script(running, "pair", f"{redis} set note kept", component)
     assert "NOAUTH" in running.ok("backups", "create", "pair").err
     (backup,) = list_backups(running, "pair")
-    assert (backup["status"], backup["fallbacks"]) == ("succeeded", ["cache"])
-    assert sorted(part["volume"] for part in backup["parts"]) == ["", "cache/cache", "db/exports"]
+    assert (backup["status"], backup["fallbacks"]) == ("succeeded", ["sessions"])
+    assert sorted(part["volume"] for part in backup["parts"]) == ["", "", "db/exports", "sessions/sessions"]
 
     run_sql("DROP TABLE kept")
     run_script(running, "pair", "rm /exports/report", "db")
-    run_script(running, "pair", f"{redis} flushall", "cache")
+    for component in ("cache", "sessions"):
+        run_script(running, "pair", f"{redis} flushall", component)
     running.ok("backups", "restore", backup["id"], "--yes", timeout_s=400)
     assert run_sql("TABLE kept") == "7"
     assert run_script(running, "pair", "cat /exports/report", "db") == "kept"
-    assert run_script(running, "pair", f"{redis} get note", "cache") == "kept"
+    for component in ("cache", "sessions"):
+        assert run_script(running, "pair", f"{redis} get note", component) == "kept"
     assert running.api("GET", f"/api/v1/backups/{backup['id']}").json()["verified_at"]
 
 

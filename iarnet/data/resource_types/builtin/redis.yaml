@@ -26,7 +26,10 @@ backup:
     - sh
     - -ec
     - |
-      if [ -z "$REDISCLI_AUTH" ] && [ -n "$REDIS_PASSWORD" ]; then export REDISCLI_AUTH="$REDIS_PASSWORD"; fi
+      # The server overwrites its arguments, but Docker's init process still has them.
+      given=$(tr '\0' '\n' < /proc/1/cmdline | sed -n '/^--requirepass$/{n;p;q;}')
+      password="${REDISCLI_AUTH:-${given:-$REDIS_PASSWORD}}"
+      if [ -n "$password" ]; then export REDISCLI_AUTH="$password"; fi
       # On stdout, redis-cli cannot remove the end marker of the transfer, so the dump goes through a file.
       directory=$(mktemp -d)
       trap 'rm -r "$directory"' EXIT
@@ -37,7 +40,9 @@ backup:
     - sh
     - -ec
     - |
-      if [ -z "$REDISCLI_AUTH" ] && [ -n "$REDIS_PASSWORD" ]; then export REDISCLI_AUTH="$REDIS_PASSWORD"; fi
+      given=$(tr '\0' '\n' < /proc/1/cmdline | sed -n '/^--requirepass$/{n;p;q;}')
+      password="${REDISCLI_AUTH:-${given:-$REDIS_PASSWORD}}"
+      if [ -n "$password" ]; then export REDISCLI_AUTH="$password"; fi
       directory=$(mktemp -d)
       trap 'set +e; redis-cli replicaof no one > /dev/null; kill "$primary" 2> /dev/null; wait; rm -r "$directory"' EXIT
       cat > "$directory/dump.rdb"
