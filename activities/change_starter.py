@@ -65,7 +65,7 @@ class ChangeStarter:
         if initiator == "system":
             await check_automatic_change(self.store, self.providers, app, self.clock, is_stop=cause == "stop")
             if isinstance(request, ChangeRequest):
-                request = request.model_copy(update={"may_add_capabilities": False})
+                request = request.model_copy(update={"may_add_capabilities": False, "keep_containers": True})
         policy = WorkflowIDConflictPolicy.FAIL
         while True:
             try:

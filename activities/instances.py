@@ -17,6 +17,7 @@ from activities.instance_locks import InstanceLocks
 from activities.startup.failure_logs import attach_failure_logs
 from activities.startup.port_discovery import discover_port
 from activities.startup.readiness import wait_for_instance
+from iarnet.data.volumes.saved_files import FileSaver, SaveResult, delete_saved_files
 from iarnet.errors import IarnetError, StaleEpoch
 from iarnet.models.activity_io import OperationInput
 from iarnet.models.app import AppEvent
@@ -58,7 +59,9 @@ class InstanceActivities:
         clock: Clock = lambda: datetime.now(UTC),
         firewall: FirewallController | None = None,
         logs: AppLogCollector | None = None,
+        files: FileSaver | None = None,
     ) -> None:
+        self._files = files
         self._logs = logs
         self._firewall = firewall or FirewallController(store, providers, gateways)
         self._store = store
@@ -112,6 +115,7 @@ class InstanceActivities:
             spec = spec.model_copy(update={"project": await get_app_project(self._store, spec.app)})
             await self._store.instances.record_intent(spec, provider.info.id, lease=spec.name)
             fault_injection.crash_if_fault_armed("instance.intended")
+            file_notes = await self._restore_files(op_input, spec)
             if op_input.operation.is_skipped:
                 return await self._skip_job(provider, spec)
             try:
@@ -119,7 +123,8 @@ class InstanceActivities:
                 await self._firewall.prepare_start(provider, spec)
                 await self._record_job(spec, is_complete=False)  # even one that fails may have migrated something
                 async with self._handling(provider.info.id, spec.name, EXPECTED_DEPLOY_EVENTS):
-                    deployed = await provider.deploy(spec)
+                    deployed = await self._deploy(op_input, provider, spec)
+                    deployed = deployed.model_copy(update={"notes": (*file_notes, *deployed.notes)})
                     instance = deployed.model_copy(update={"notes": ()})
                     await self._store.instances.record(instance)
                 fault_injection.crash_if_fault_armed("instance.recorded")
@@ -147,10 +152,10 @@ class InstanceActivities:
 
     @activity.defn
     async def remove_instance(self, op_input: OperationInput) -> str | None:
-        """Drain, stop and remove the instance, then delete its record and release its lease.
+        """Drain and stop the instance, save its written files, and remove it with its record and its lease.
 
         Returns:
-            A note for the user if the instance had to be killed, else None.
+            A note for the user if the instance had to be killed or has written files, else None.
         """
         operation = op_input.operation
         provider = self._providers.get(operation.provider_id)
@@ -169,13 +174,16 @@ class InstanceActivities:
             await gateway.drain_endpoint(operation.instance, drain_timeout_s, hold=operation.hold)
             fault_injection.crash_if_fault_armed("instance.drained")
             async with self._handling(provider.info.id, operation.instance, EXPECTED_REMOVE_EVENTS):
-                killed = await provider.remove(operation.instance, op_input.epoch)
+                saved = SaveResult()
+                if found and self._files:
+                    saved = await self._files.save(found, op_input.epoch, operation.files, op_input.deployment_id)
+                killed = await provider.remove(operation.instance, op_input.epoch) or saved.was_killed
                 note = await record_forced_kill(self._store, spec, self._clock()) if killed and spec else None
                 fault_injection.crash_if_fault_armed("container.removed")
                 # With `hold`, the capacity stays reserved for a rollback until the change ends.
                 lease = "" if operation.hold else operation.instance
                 await self._store.instances.delete(operation.instance, operation.provider_id, lease=lease)
-            return note
+            return " ".join(filter(None, (saved.note, note))) or None
 
     @activity.defn
     async def release_provider(self, op_input: OperationInput) -> None:
@@ -187,9 +195,27 @@ class InstanceActivities:
             await stop_job_runs(self._store, op_input.app, operation.provider_id, self._clock)
             await self._gateways.get(operation.provider_id).serve(op_input.app, operation.provider_id, ())
             fault_injection.crash_if_fault_armed("services.closed")
+            if operation.files and operation.files.discard:  # first, because a kept container mounts the volumes
+                for saved in await self._store.saved_files.list(op_input.app):
+                    if saved.provider_id == operation.provider_id:
+                        await delete_saved_files(self._store, self._providers, saved)
             await provider.release(op_input.app, op_input.epoch, operation.volumes)
             if operation.volumes:
                 await self._store.volumes.delete(op_input.app, operation.provider_id, operation.volumes)
+
+    async def _restore_files(self, op_input: OperationInput, spec: InstanceSpec) -> list[str]:
+        operation = op_input.operation
+        if not (self._files and operation.files and operation.files.restore):
+            return []
+        await self._check_epoch(op_input)
+        run = {"workflow_id": activity.info().workflow_id or "", "run_id": activity.info().workflow_run_id or ""}
+        return await self._files.restore(spec, operation.provider_id, operation.files.restore, **run)
+
+    async def _deploy(self, op_input: OperationInput, provider: Provider, spec: InstanceSpec) -> Instance:
+        if not (self._files and op_input.operation.files and op_input.operation.files.may_recreate):
+            return await provider.deploy(spec)
+        async with self._files.guard_adoption(provider.info.id, spec.name, op_input.deployment_id):
+            return await provider.deploy(spec)
 
     async def _record_job(self, spec: InstanceSpec, *, is_complete: bool) -> None:
         if spec.kind == "job":
@@ -200,6 +226,8 @@ class InstanceActivities:
         """Record a job as completed, so that status, backups and later plans treat it like one that has run."""
         if (failed := await provider.inspect(spec.name)) and failed.app == spec.app:
             async with self._handling(provider.info.id, spec.name, EXPECTED_REMOVE_EVENTS):
+                if self._files:
+                    await self._files.save(failed, spec.epoch)
                 await provider.remove(spec.name, spec.epoch)
         volumes = [
             each.key for each in await self._store.volumes.list(spec.app) if each.provider_id == provider.info.id

@@ -26,6 +26,7 @@ from iarnet.apps.prepare.placement import PlacementResult, RevisionPlacer, find_
 from iarnet.apps.prepare.revisions import RevisionResolver, TargetRevision
 from iarnet.apps.prepare.rollouts import RolloutPlanner
 from iarnet.apps.prepare.snapshot import AppStateSnapshot, load_app_snapshot
+from iarnet.apps.prepare.written_files import WrittenFileReviewer
 from iarnet.data.backups.fence import require_complete_volumes
 from iarnet.data.bindings.revisions import describe_unmatched_bindings
 from iarnet.data.bindings.status import find_volume_provider
@@ -47,6 +48,7 @@ from iarnet.models.placement import Placement
 from iarnet.models.plan import IrreversibleEffect, Operation, Plan
 from iarnet.models.pool import build_unknown_pool_error
 from iarnet.models.provider import ProviderState
+from iarnet.models.retention import RetentionPolicy
 from iarnet.models.workflow_io import ChangeRequest, SelectProvidersRequest
 from iarnet.planning.completed_jobs import (
     describe_skipped_jobs,
@@ -117,7 +119,9 @@ class PlanningActivities:
         contexts: PlacementContexts | None = None,
         *,
         preview_domains: PreviewDomains | None = None,
+        retention: RetentionPolicy | None = None,
     ) -> None:
+        self._files = WrittenFileReviewer(store, providers, retention or RetentionPolicy())
         self._preview_domains = preview_domains
         self._contexts = contexts or PlacementContexts(store, node)
         self._images = images
@@ -164,6 +168,7 @@ class PlanningActivities:
                     plan = await self._plan_deployment(prepare, target, placed, snapshot, rollouts)
                 else:
                     plan = await self._plan_teardown(prepare, snapshot)
+                plan = await self._files.review(prepare, plan, target.revision if target else None, snapshot.actual)
                 plan = _assign_batches(_assign_task_queues(plan, snapshot, prepare.deployment.node))
                 _check_size(plan)
             if target and not prepare.dry_run:  # only now, so that a refused request stores nothing
@@ -212,6 +217,9 @@ class PlanningActivities:
         # An application without instances still has a network where its jobs have run.
         runs = () if snapshot.actual else await self._store.jobs.list_runs(prepare.request.app)
         used = snapshot.used | {attempt.provider_id for run in runs for attempt in run.attempts}
+        if _deletes_data(prepare):
+            saved = await self._store.saved_files.list(prepare.request.app)
+            used |= {each.provider_id for each in saved if each.storage == "container"}
         active = [s.info.id for s in self._candidate_providers(snapshot) if s.info.id in used & snapshot.active]
         release = {id: await self._volumes_to_delete(prepare, id, snapshot) for id in active}
         operations, kept = diff_instances(
@@ -293,7 +301,7 @@ class PlanningActivities:
                 scope=scope,
                 unreachable=snapshot.unreachable,
                 restart=() if prepare.compensation else list_recreated_components(revision, request),
-                singletons={c.name for c in revision.components if c.singleton},
+                singletons={c.name for c in revision.components if c.singleton} | request.restore_files.keys(),
                 force_replace=network.stale_components,
             )
         )

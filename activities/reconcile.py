@@ -19,6 +19,7 @@ from temporalio.common import WorkflowIDConflictPolicy, WorkflowIDReusePolicy
 from activities.heartbeat import auto_heartbeat
 from activities.newer_instances import report_newer_app, select_newer_apps
 from activities.options import SHARED_TASK_QUEUE
+from iarnet.data.volumes.saved_files import FileSaver
 from iarnet.errors import IarnetError, NotFound, StaleEpoch
 from iarnet.models.access import ACTOR_MEMO_KEY, SYSTEM_ACTOR
 from iarnet.models.app import App, AppEvent
@@ -37,8 +38,9 @@ from iarnet.models.reconciliation import (
 from iarnet.models.sharing import is_borrowed
 from iarnet.models.task import ACTIVE_STATES
 from iarnet.models.volume import VolumeRecord
+from iarnet.models.volume_helper import is_volume_helper
 from iarnet.models.workflow_io import ChangeRequest
-from iarnet.models.workload import TASK_APP, is_task_app
+from iarnet.models.workload import TASK_APP, is_job_instance, is_task_app
 from iarnet.planning.drift import CHANGING_STATUSES, StoreSnapshot, detect_drift
 from iarnet.planning.unconfirmed_volumes import select_mounted_volumes, select_unconfirmed_volumes
 from iarnet.providers.base import Provider, Providers
@@ -108,7 +110,9 @@ class ReconcileActivities:
         start_change: Callable[[ChangeRequest], Awaitable[bool]],
         is_open: Callable[[str], Awaitable[bool]],
         clean_up_tasks: Callable[[str], None] = lambda provider_id: None,
+        files: FileSaver | None = None,
     ) -> None:
+        self._files = files
         self._store = store
         self._providers = providers
         self._gateways = gateways
@@ -296,7 +300,7 @@ class ReconcileActivities:
         match finding.action:
             case "remove":
                 resource = state.resources[finding.id]
-                await state.provider.remove_managed_object(resource, await self._fencing_epoch(state, finding.app))
+                await self._remove(state, resource)
                 if resource.kind == "volume" and not resource.misnamed:
                     await self._store.volumes.delete(resource.app, state.request.provider_id, [resource.name])
             case "adopt" | "admit":
@@ -310,6 +314,14 @@ class ReconcileActivities:
             case _:
                 return await self._request_change(state, finding)
         return "done", ""
+
+    async def _remove(self, state: _PassState, resource: ManagedObject) -> None:
+        """Remove a resource. An instance may have served until its provider was lost, so its files are saved."""
+        epoch = await self._fencing_epoch(state, resource.app)
+        is_replica = not (resource.misnamed or is_volume_helper(resource.name) or is_job_instance(resource.name))
+        instance = resource.instance if is_replica and resource.app in state.stored.apps else None
+        if not (self._files and instance and (await self._files.save(instance, epoch)).is_kept):
+            await state.provider.remove_managed_object(resource, epoch)
 
     async def _is_app_unchanged(self, stored: StoreSnapshot, name: str) -> bool:
         earlier = stored.apps.get(name)

@@ -18,6 +18,8 @@ class RetentionActivities:
     async def prune_node(self, request: PruneRequest) -> PruneReport:
         """Remove what has expired on this node and its providers or, in a dry run, list it."""
         async with auto_heartbeat():
+            if request.scope == "deleted-files":
+                return await self._pruner.remove_deleted_files(dry_run=request.dry_run)
             report = await self._pruner.prune(dry_run=request.dry_run, only_images=request.scope == "images")
         for problem in report.problems:
             activity.logger.warning("pruning of %s is incomplete: %s", problem.where, problem.message)

@@ -7,6 +7,7 @@ from temporalio import activity
 from activities.errors import may_be_last_attempt
 from activities.heartbeat import auto_heartbeat
 from iarnet.apps.environments.promotions import list_released_image_apps
+from iarnet.data.volumes.saved_files import expire_saved_files
 from iarnet.errors import IarnetError, NotFound, RefNotFound, StaleEpoch
 from iarnet.models.app import App, AppEvent
 from iarnet.models.source import GitSource
@@ -128,6 +129,8 @@ class SourceActivities:
             for name in await list_released_image_apps(self._store, request.app):
                 await self._builder.remove_images(name)
             fault_injection.crash_if_fault_armed("images.deleted")
+            for saved in () if request.keep_data else await self._store.saved_files.list(request.app):
+                await expire_saved_files(self._store, saved)
             prefix = variable_secret_prefix if request.keep_data else app_secret_prefix
             await self._secrets.delete(prefix(request.app))
             await self._secrets.delete(webhook_secret_name(request.app))

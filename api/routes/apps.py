@@ -145,11 +145,12 @@ async def delete_app(
     request: Request,
     response: Response,
     keep_data: bool = True,
+    keep_containers: bool = False,
 ) -> RunAccepted:
     """Start deleting an application. With `keep_data=false`, delete its volumes too."""
     if not keep_data:
         await authorize_resource(request, "volume.delete", Resource(kind="app", name=app))
-    run = await start_app_deletion(context.store, starter, app, keep_data)
+    run = await start_app_deletion(context.store, starter, app, keep_data, keep_containers=keep_containers)
     response.headers["Location"] = run.follow
     return run
 
@@ -218,10 +219,15 @@ async def create_and_import_app(
     return app, await starter.import_app(ImportRequest(app=app.name, git=git), git.ref)
 
 
-async def start_app_deletion(store: Store, starter: WorkflowStarter, name: str, keep_data: bool) -> RunAccepted:
+async def start_app_deletion(
+    store: Store, starter: WorkflowStarter, name: str, keep_data: bool, *, keep_containers: bool = False
+) -> RunAccepted:
     """Start the `DeleteApp` workflow. Raises `NotFound`, `ChangeInProgress`, or `Conflict` for a resource."""
     await require_ordinary_app(store, name)
     app = await store.apps.get(name)
     return await starter.change(
-        "DeleteApp", ChangeRequest(app=app.name, cause="delete", fetch=False, keep_data=keep_data)
+        "DeleteApp",
+        ChangeRequest(
+            app=app.name, cause="delete", fetch=False, keep_data=keep_data, keep_containers=keep_containers
+        ),
     )

@@ -132,12 +132,13 @@ async def deploy_app(
     responses=_CHANGE_ERRORS,
     dependencies=[require("app.operate", "app")],
 )
-async def stop_app(app: AppName, context: ContextDep, starter: StarterDep, response: Response) -> RunAccepted:
-    """Start removing the application's instances. Volumes are kept."""
+async def stop_app(
+    app: AppName, context: ContextDep, starter: StarterDep, response: Response, keep_containers: bool = False
+) -> RunAccepted:
+    """Start removing the application's instances. Volumes are kept. `keep_containers` is as for a deployment."""
     await context.store.apps.get(app)
-    return _with_location(
-        response, await starter.change("StopApp", ChangeRequest(app=app, cause="stop", fetch=False))
-    )
+    request = ChangeRequest(app=app, cause="stop", fetch=False, keep_containers=keep_containers)
+    return _with_location(response, await starter.change("StopApp", request))
 
 
 @router.post(

@@ -23,10 +23,10 @@ router = APIRouter(prefix="/api/v1", tags=["tasks"])
 BODY_LIMITS = {"/api/v1/task-uploads": sys.maxsize}
 """The route applies `tasks.max_file_size` while it reads the body."""
 
-_BINARY = "application/octet-stream"
-_BINARY_CONTENT = {_BINARY: {"schema": {"type": "string", "format": "binary"}}}
+BINARY = "application/octet-stream"
+BINARY_CONTENT = {BINARY: {"schema": {"type": "string", "format": "binary"}}}
 # A task chooses the content, which must never run in the origin of the console.
-_DOWNLOAD_HEADERS = {
+DOWNLOAD_HEADERS = {
     "X-Content-Type-Options": "nosniff",
     "Content-Security-Policy": "sandbox; default-src 'none'",
     "Cache-Control": "no-store",
@@ -65,7 +65,7 @@ async def get_task_file_limits(tasks: TasksDep, _: VisibleProjectsDep) -> TaskFi
     status_code=201,
     responses=error_responses(Conflict, InsufficientCapacity),
     dependencies=[require("task.run", "task")],
-    openapi_extra={"requestBody": {"content": _BINARY_CONTENT}},
+    openapi_extra={"requestBody": {"content": BINARY_CONTENT}},
 )
 async def upload_task_input(
     request: Request,
@@ -103,7 +103,7 @@ async def list_task_files(task_id: TaskId, tasks: TasksDep) -> TaskFileList:
     summary="Download a task's output files",
     response_class=StreamingResponse,
     responses={
-        200: {"description": "The file or the archive.", "content": _BINARY_CONTENT},
+        200: {"description": "The file or the archive.", "content": BINARY_CONTENT},
         **error_responses(NotFound, Conflict),
     },
     dependencies=[require("logs.read", "task")],
@@ -117,10 +117,10 @@ async def download_task_files(
     task = await tasks.store.tasks.get(task_id)
     outputs = await tasks.files.get_outputs(task)
     name = quote(posixpath.basename(path) or f"{task_id}-outputs.tar", safe="")
-    headers = _DOWNLOAD_HEADERS | {"Content-Disposition": f"attachment; filename*=UTF-8''{name}"}
+    headers = DOWNLOAD_HEADERS | {"Content-Disposition": f"attachment; filename*=UTF-8''{name}"}
     if path:
         file, content = tasks.files.read_file(outputs, path)
         headers["Content-Length"] = str(file.size_bytes)
     else:
         content = tasks.files.read_archive(outputs, task.finished_at or task.created_at)
-    return StreamingResponse(content, media_type=_BINARY, headers=headers)
+    return StreamingResponse(content, media_type=BINARY, headers=headers)

@@ -25,6 +25,7 @@ from iarnet.sources.url import parse_repository_url, validate_ref
 
 MAX_ID = 2**31 - 1
 _ORPHAN_VOLUMES = "Confirm that data may be left behind. Otherwise such a run fails with `ConfirmationRequired`."
+_KEEP_CONTAINERS = "Confirm the removal of instances whose written files are too large to save."
 SecretName = Annotated[
     str,
     StringConstraints(pattern=r"^[A-Za-z0-9_.-]+(/[A-Za-z0-9_.-]+)*$", max_length=255),
@@ -152,6 +153,7 @@ class ChangeBody(VariablesBody):
         "there is none, to the latest import.",
     )
     orphan_volumes: StrictBoolean = Field(default=False, description=_ORPHAN_VOLUMES)
+    keep_containers: StrictBoolean = Field(default=False, description=_KEEP_CONTAINERS)
     force: StrictBoolean = Field(
         default=False,
         description="Replace components that wait for an unreachable provider. Their volumes start empty, and a "
@@ -181,6 +183,7 @@ class RetryBody(VariablesBody):
         "deployment was a promotion or of a saved edit.",
     )
     orphan_volumes: StrictBoolean = Field(default=False, description=_ORPHAN_VOLUMES)
+    keep_containers: StrictBoolean = Field(default=False, description=_KEEP_CONTAINERS)
 
 
 class RollbackBody(Value):

@@ -6,6 +6,7 @@ A component's own variable takes precedence over an application variable.
 
 import re
 from collections.abc import Callable, Collection, Mapping
+from functools import partial
 from typing import Any, get_args
 
 from pydantic import ValidationError
@@ -51,12 +52,14 @@ from iarnet.models.component import (
     OutlierDetection,
     PlacementConstraints,
     Port,
+    Volume,
 )
 from iarnet.models.container import ContainerOptions
 from iarnet.models.job import JobSchedule
 from iarnet.models.listen_address import parse_host_ip
 from iarnet.models.scheduler import FAILURE_DOMAINS, parse_price
 from iarnet.models.variables import ALL_COMPONENTS, ANALYSIS_SETTINGS, format_variable_key, parse_variable_key
+from iarnet.models.written_files import validate_directory
 from iarnet.planning.source_rewrites import apply_rewrite_setting, replace_rewrite_warnings
 
 HEALTH_FIELDS = (
@@ -209,7 +212,7 @@ def _parse_key(key: str, components: dict[str, Component]) -> tuple[str, str]:
     if name not in components:
         raise InvalidInput(f"Component {name!r} does not exist.", where=key, hint=did_you_mean(name, components))
     known = (*_FIELD_SETTERS, *(f"{group}.{part}" for group, parts in _GROUPS.items() for part in parts))
-    if field not in known and not field.startswith(("env.", "build.", "schedules.", "file.")):
+    if field not in known and not field.startswith(("env.", "build.", "schedules.", "file.", "volumes.")):
         raise InvalidInput(
             f"Unknown component field {field!r}.",
             where=key,
@@ -240,7 +243,8 @@ def _apply_override(component: Component, field: str, value: str, key: str) -> C
             return _update(
                 component, placement=_override_placement(component, field.removeprefix("placement."), value)
             )
-        return _update(component, **_FIELD_SETTERS[field](component, value))
+        setter = _FIELD_SETTERS.get(field) or partial(_override_volume, name=field.removeprefix("volumes."))
+        return _update(component, **setter(component, value))
     except ValidationError as error:
         first = error.errors()[0]
         raise InvalidInput(f"{key}={value[:100]}: {first['msg']}", where=key, hint=_INVALID_VALUE_HINT) from error
@@ -438,6 +442,17 @@ def _override_schedule(component: Component, field: str, value: str) -> tuple[Jo
     schedules = {each.name: each for each in component.schedules}
     schedules[name] = set_schedule_fields(schedules.get(name) or create_schedule(name, field), {key: value}, field)
     return tuple(schedules.values())
+
+
+def _override_volume(component: Component, value: str, name: str) -> dict[str, Any]:
+    """Add a volume, unless the path has one. It is seeded, so that later commits still update the image's files."""
+    if (path := validate_directory(value)) == "/":
+        raise ValueError("The root directory cannot be a volume.")
+    if any(volume.path.rstrip("/") == path for volume in component.volumes):
+        return {}
+    if any(volume.name == name for volume in component.volumes):
+        raise ValueError(f"{component.name} already has a volume {name} at another path.")
+    return {"volumes": (*component.volumes, Volume(name=name, path=path, seed="directory"))}
 
 
 def _override_limits(component: Component, field: str, value: str) -> CircuitBreakerLimits:

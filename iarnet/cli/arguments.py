@@ -87,6 +87,10 @@ ForceRecreateOption = Annotated[
 OrphanVolumesOption = Annotated[
     bool, typer.Option("--orphan-volumes", help="Deploy even if data is left behind. No volume is deleted.")
 ]
+KeepContainersOption = Annotated[
+    bool,
+    typer.Option("--keep-containers", help="Keep stopped containers whose written files are too large to save."),
+]
 YesOption = Annotated[bool, typer.Option("--yes", "-y", help="Skip the confirmation prompt.")]
 NameOption = Annotated[
     str | None, typer.Option(metavar="NAME", help="Application name. Defaults to the repository name.")

@@ -269,8 +269,21 @@ COMMANDS: dict[str, Command] = {
         {"ls": moves.list_moves, "confirm": moves.confirm_move, "cancel": moves.cancel_move},
     ),
     "volumes": Group(
-        "List, locate and delete volumes.",
-        {"ls": volumes.list_volumes, "rm": volumes.delete_volume, "confirm": volumes.confirm_volumes},
+        "List, create, locate and delete volumes.",
+        {
+            "ls": volumes.list_volumes,
+            "create": volumes.create_volumes,
+            "rm": volumes.delete_volume,
+            "confirm": volumes.confirm_volumes,
+            "files": Group(
+                "List, download and delete the saved files of removed instances.",
+                {
+                    "ls": volumes.list_saved_files,
+                    "download": volumes.download_saved_files,
+                    "rm": volumes.delete_saved_files,
+                },
+            ),
+        },
     ),
     "alerts": Group(
         "List alerts, and manage their rules, silences and receivers.",

@@ -25,6 +25,17 @@ class RetentionSettings(Value):
         alias="build_cache",
         description="size limit of each engine's whole build cache, including that of other programs, such as `20Gi`",
     )
+    saved_files_days: float = Field(
+        default=_DEFAULTS.saved_files_days,
+        gt=0,
+        le=3650,
+        description="days for which the files that a removed instance wrote outside its volumes are kept",
+    )
+    saved_files_bytes: SizeBytes = Field(
+        default=_DEFAULTS.saved_files_bytes,
+        alias="saved_files_size",
+        description="size limit of one instance's saved files; above it, the stopped container is kept",
+    )
 
     def to_policy(self) -> RetentionPolicy:
         """Return the limits."""

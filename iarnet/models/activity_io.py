@@ -43,6 +43,7 @@ class PrepareChangeInput(Value):
         reverted_revision: Target revision of the change that is rolled back; 0 if it had none.
         pins: The provider of each component that moves, wherever its data is.
         precedes_restore: The plan starts nothing, so the volumes may hold incomplete data.
+        may_ask: The change can be refused for lack of a confirmation, because it is no step of a larger one.
     """
 
     deployment: Deployment
@@ -54,6 +55,7 @@ class PrepareChangeInput(Value):
     reverted_revision: int = 0
     pins: dict[str, str] = {}
     precedes_restore: bool = False
+    may_ask: bool = False
 
 
 class OperationInput(Value):

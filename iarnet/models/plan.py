@@ -12,6 +12,7 @@ from iarnet.models.image_pin import ImagePin
 from iarnet.models.instance import InstanceSpec
 from iarnet.models.placement import Placement
 from iarnet.models.traffic import ServedPort
+from iarnet.models.written_files import FileHandling
 
 WARNING_PREFIX = "warning: "
 """Starts a note that reports a risk."""
@@ -52,7 +53,7 @@ class Operation(Value):
       unreachable providers in `supersedes` when it admits the instance. With `port_discovery`, either first watches
       whether the instance opens a port.
     - `commit` is a barrier: everything new is deployed before it, and what it replaces is removed after it.
-    - `remove` removes an instance. With `hold`, its requests wait for the replacement.
+    - `remove` saves the files of an instance and removes it. With `hold`, its requests wait for the replacement.
     - `release` removes the app's network from a provider, along with the volumes in `volumes`.
     """
 
@@ -75,6 +76,7 @@ class Operation(Value):
     is_skipped: bool = Field(default=False, exclude_if=lambda is_set: not is_set)
     volumes: tuple[str, ...] = ()
     port_discovery: PortDiscovery | None = Field(default=None, exclude_if=lambda mode: mode is None)
+    files: FileHandling | None = Field(default=None, exclude_if=lambda files: files is None)
     after: tuple[str, ...] = ()
     reason: str = ""
 

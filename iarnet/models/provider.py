@@ -46,6 +46,7 @@ class ProviderCapabilities(Value):
         disk_limit: How a task's disk limit is enforced: by the platform (`native`), by periodic calls of
             `DiskMeasurement` (`measured`), or not at all (`none`).
         task_files: It implements `TaskFiles`.
+        written_files: It implements `WrittenFiles`.
         task_idle_timeout_s: How long it keeps what tasks share after the last one, if that is slow to create again.
         publish_ports: It implements `HostPorts`.
         image_store: It implements `ImageStore`.
@@ -71,6 +72,7 @@ class ProviderCapabilities(Value):
     workloads: tuple[WorkloadType, ...] = ("container",)
     disk_limit: Literal["none", "measured", "native"] = "none"
     task_files: bool = False
+    written_files: bool = False
     task_idle_timeout_s: float = 0.0
     volumes: bool = True
     publish_ports: bool = True

@@ -8,7 +8,7 @@ from iarnet.models.base import Value, WorkflowRequest
 from iarnet.models.instance import Instance
 from iarnet.models.project import DEFAULT_PROJECT
 
-ManagedResourceKind = Literal["instance", "network", "volume", "gateway"]
+ManagedResourceKind = Literal["instance", "network", "volume", "gateway", "kept-container"]
 
 
 class ManagedObject(Value):

@@ -11,9 +11,9 @@ from iarnet.models.plan import ChangeCause
 MAX_PRUNED_ITEMS = 2000
 """Keeps a report within the size limit of a workflow's result."""
 
-PrunedKind = Literal["image", "build-cache", "commit", "revision", "deployment", "import", "event"]
-PruneScope = Literal["retention", "images", "backups"]
-"""All that the retention policy covers, only its images and build cache, or the data of deleted backups."""
+PrunedKind = Literal["image", "build-cache", "commit", "revision", "deployment", "import", "event", "saved-files"]
+PruneScope = Literal["retention", "images", "backups", "deleted-files"]
+"""All that the retention policy covers, only its images and build cache, or deleted backups or saved files."""
 
 
 class RetentionPolicy(Value):
@@ -24,6 +24,8 @@ class RetentionPolicy(Value):
     deployments: int = 100
     events: int = 10_000
     build_cache_bytes: int | None = None
+    saved_files_days: float = 7
+    saved_files_bytes: int = 100 * 1024 * 1024
 
 
 class DeploymentOutcome(NamedTuple):

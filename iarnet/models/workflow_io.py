@@ -10,6 +10,7 @@ from iarnet.models.deployment import DeploymentStatus
 from iarnet.models.placement import OwnerRefusal
 from iarnet.models.plan import ChangeCause
 from iarnet.models.source import GitSource
+from iarnet.models.written_files import Directories
 
 FailurePolicy = Literal["rollback", "hold", "auto"]
 
@@ -88,6 +89,8 @@ class ChangeRequest(WorkflowRequest):
     The cause `autoscale` deploys a copy of the running `revision` that differs only in the counts of `replicas`.
     `pull` resolves the tags of images and base images again, `no_cache` builds without the build cache, and
     `force_recreate` replaces unchanged instances. The three apply to `components`, or else to all.
+    `keep_containers` confirms the removal of instances whose written files are too large to save. `restore_files`
+    names, for components in `restart`, the directories whose written and saved files are copied into their volumes.
     """
 
     app: AppName
@@ -108,6 +111,8 @@ class ChangeRequest(WorkflowRequest):
     refusals: tuple[OwnerRefusal, ...] = ()
     keep_data: bool = True
     orphan_volumes: bool = False
+    keep_containers: bool = False
+    restore_files: dict[str, Directories] = {}
     force: bool = False
     skip_rollout: bool = False
     run_jobs: bool = False

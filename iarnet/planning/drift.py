@@ -272,7 +272,8 @@ def _volume_findings(
     stored: StoreSnapshot, resources: Sequence[ManagedObject], remove: bool
 ) -> Iterator[DriftFinding]:
     """Yield findings for the volumes of deleted applications. They are removed only on request."""
-    for volume in (b for b in resources if b.kind == "volume"):
+    # Kept containers come first, because they mount volumes.
+    for volume in (b for kind in ("kept-container", "volume") for b in resources if b.kind == kind):
         if volume.app not in stored.apps:
             yield _resource_finding(
                 volume, "remove" if remove else "keep", f"data of the deleted application {volume.app}"
@@ -307,7 +308,8 @@ def _secret_findings(stored: StoreSnapshot) -> Iterator[DriftFinding]:
 
 
 def _resource_finding(resource: ManagedObject, action: str, reason: str) -> DriftFinding:
-    return _finding(resource.kind, resource.name, resource.app, action, reason, resource.id)
+    kind = "instance" if resource.kind == "kept-container" else resource.kind
+    return _finding(kind, resource.name, resource.app, action, reason, resource.id)
 
 
 def _finding(kind: str, name: str, app: str, action: str, reason: str, id: str = "") -> DriftFinding:

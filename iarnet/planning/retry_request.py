@@ -64,6 +64,9 @@ def build_retry_request(
             "promotion": None if retry.fetch else previous.promotion,
             "empty_settings": (*(k for k in previous.empty_settings if k not in overridden), *retry.empty_settings),
             "restart": previous.restart,
+            "restore_files": previous.restore_files,
+            # A change may need both confirmations, which it asks for one after the other.
+            "keep_containers": retry.keep_containers or previous.keep_containers,
             "skip_rollout": previous.skip_rollout,
             "run_jobs": previous.run_jobs,
             "pull": previous.pull,

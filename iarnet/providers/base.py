@@ -33,6 +33,7 @@ from iarnet.models.resources import Capacity
 from iarnet.models.retention import StoredImage
 from iarnet.models.sharing import ImagePolicy
 from iarnet.models.traffic import AppNetwork
+from iarnet.models.written_files import FileQuery, FileScan
 
 
 class ImageSource(Protocol):
@@ -604,6 +605,32 @@ class TaskFiles(Protocol):
         Its content is untrusted. Symbolic links are never followed. Raises `NotFound`.
         """
         ...
+
+
+class WrittenFiles(Protocol):
+    """The files that instances have written outside their mounts. Declared by `capabilities.written_files`.
+
+    The files of the spec, and those that `iarnet.providers.written_paths` ignores, do not count. Every method raises
+    `NotFound` if the instance does not exist, and `StaleEpoch` if it takes an epoch and a newer one was seen.
+    """
+
+    async def scan_files(self, name: str, query: FileQuery) -> FileScan:
+        """Return the directories in which an instance has written data."""
+        ...
+
+    def export_files(self, name: str, include: tuple[str, ...] = ()) -> AsyncGenerator[bytes, None]:
+        """Stream what a scan of a stopped instance finds, with its parent directories, as an untrusted tar archive.
+
+        Names are relative to the root. Owners, modes and links are preserved, and no link is followed.
+        """
+        ...
+
+    async def keep_container(self, name: str, epoch: int, id: str) -> None:
+        """Stop an instance and rename it to `build_kept_name(id)`, which frees its name.
+
+        It never runs again, has no events, and is listed only as a managed object of the kind `kept-container`.
+        Under its new name it can be scanned, exported, and removed with any epoch.
+        """
 
 
 class ContainerProvider(Provider, ImageStore, HostPorts, AppNetworks, Exec, PortInspection, Protocol):

@@ -30,6 +30,7 @@ from iarnet.providers.base import (
     Provider,
     RegistryImages,
     TaskFiles,
+    WrittenFiles,
 )
 
 
@@ -101,6 +102,18 @@ def require_task_files(provider: Provider) -> TaskFiles:
     if not provider.info.capabilities.task_files:
         raise _unsupported_error(provider, "input and output files")
     return cast(TaskFiles, provider)
+
+
+def get_written_files(provider: Provider) -> WrittenFiles | None:
+    """Return the provider's access to files outside volumes, or None if it has none."""
+    return cast(WrittenFiles, provider) if provider.info.capabilities.written_files else None
+
+
+def require_written_files(provider: Provider) -> WrittenFiles:
+    """Return the provider's access to files outside volumes. Raises `ProviderRefused`."""
+    if not (files := get_written_files(provider)):
+        raise _unsupported_error(provider, "reading files outside volumes")
+    return files
 
 
 def require_image_store(provider: Provider) -> ImageStore:

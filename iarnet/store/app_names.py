@@ -26,6 +26,7 @@ _HOLDINGS = (
     ("name", select(tables.managed_resources.c.name).limit(1)),
     ("app", select(tables.backups.c.app).limit(1)),
     ("app", select(tables.volumes.c.app).limit(1)),
+    ("app", select(tables.saved_files.c.app).limit(1)),
     ("app", select(_deployment.app).where(_deployment.status == "running").limit(1)),
 )
 

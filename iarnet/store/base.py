@@ -41,6 +41,7 @@ from iarnet.store.interfaces.pushes import PushRepository
 from iarnet.store.interfaces.quotas import QuotaRepository
 from iarnet.store.interfaces.resource_bindings import ResourceBindingRepository
 from iarnet.store.interfaces.rollouts import RolloutRepository
+from iarnet.store.interfaces.saved_files import SavedFileRepository
 from iarnet.store.interfaces.secrets import SecretRepository
 from iarnet.store.interfaces.services import ServiceRepository
 from iarnet.store.interfaces.tasks import (
@@ -148,6 +149,10 @@ class Store(Protocol):
     @property
     def rollouts(self) -> RolloutRepository:
         """Rollouts of new revisions."""
+
+    @property
+    def saved_files(self) -> SavedFileRepository:
+        """The files that removed instances had written outside their volumes."""
 
     @property
     def volume_helpers(self) -> VolumeHelperRepository:

@@ -143,7 +143,7 @@ def _delete(connection: Connection, name: str) -> None:
     _require_no_secrets_or_templates(connection, name)
     for app in select_rows(connection, _NAMES, project=name).scalars().all():
         if is_name_in_use(connection, app):
-            raise _not_empty_error(name, f"the application {app}, or its volumes", "iarnet apps")
+            raise _not_empty_error(name, f"the application {app}, or its volumes or saved files", "iarnet apps")
         release_app_name(connection, app)
     delete_project_alerts(connection, name)
     retire_project_usage(connection, name)

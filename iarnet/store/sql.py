@@ -45,6 +45,7 @@ from iarnet.store.resource_bindings import SqlResourceBindingRepository
 from iarnet.store.revisions import SqlRevisionRepository
 from iarnet.store.role_bindings import SqlRoleBindingRepository
 from iarnet.store.rollouts import SqlRolloutRepository
+from iarnet.store.saved_files import SqlSavedFileRepository
 from iarnet.store.scheduler import SqlSchedulerRepository
 from iarnet.store.secrets import SqlSecretRepository
 from iarnet.store.services import SqlServiceRepository
@@ -89,6 +90,7 @@ class SqlStore:
         self.instances = SqlInstanceRepository(database, clock)
         self.usage = SqlUsageRepository(database)
         self.volumes = SqlVolumeRepository(database)
+        self.saved_files = SqlSavedFileRepository(database)
         self.volume_helpers = SqlVolumeHelperRepository(database)
         self.moves = SqlMoveRepository(database)
         self.rollouts = SqlRolloutRepository(database, clock)

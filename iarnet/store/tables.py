@@ -64,6 +64,7 @@ from iarnet.models.user import TokenScope
 from iarnet.models.volume_helper import VolumeHelper
 from iarnet.models.webhook import Delivery, PushTrigger
 from iarnet.models.workflow_io import ChangeRequest
+from iarnet.models.written_files import SavedFiles
 from iarnet.store.columns import JsonDocument, UtcDateTime
 
 metadata = MetaData(
@@ -324,6 +325,23 @@ volumes = Table(
     Column("provider_id", Text, primary_key=True),
     Column("epoch", BigInteger, nullable=False),
     Column("is_unconfirmed", Boolean, nullable=False, server_default=false()),
+)
+
+# No foreign key: like volumes, saved files outlive their app.
+saved_files = Table(
+    "saved_files",
+    metadata,
+    Column("id", Text, primary_key=True),
+    Column("app", Text, nullable=False, index=True),
+    Column("record", JsonDocument(SavedFiles), nullable=False),
+)
+
+saved_file_chunks = Table(
+    "saved_file_chunks",
+    metadata,
+    Column("saved_files_id", Text, ForeignKey("saved_files.id", ondelete="CASCADE"), primary_key=True),
+    Column("position", Integer, primary_key=True, autoincrement=False),
+    Column("data", LargeBinary, nullable=False),
 )
 
 volume_helpers = Table(

@@ -2,6 +2,7 @@
 
 import asyncio
 import io
+import tarfile
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import AsyncExitStack, suppress
 from datetime import timedelta
@@ -24,10 +25,12 @@ from iarnet.errors import (
     StaleEpoch,
 )
 from iarnet.models.component import HealthCheck, Volume
+from iarnet.models.container import ContainerFile
 from iarnet.models.instance import ExecResult, InstanceSpec, ListeningSocket, LogLine, LogQuery, PortBinding
 from iarnet.models.provider import ProviderEvent
 from iarnet.models.reconciliation import ManagedObject
 from iarnet.models.resources import MIB, Resources
+from iarnet.models.written_files import FileQuery, FileScan, build_kept_name
 from iarnet.providers.base import (
     AppNetworks,
     Exec,
@@ -38,12 +41,14 @@ from iarnet.providers.base import (
     PortForwarding,
     PortInspection,
     Provider,
+    WrittenFiles,
 )
 from iarnet.providers.capabilities import (
     require_disk_measurement,
     require_freezing,
     require_port_forwarding,
     require_task_files,
+    require_written_files,
 )
 from iarnet.providers.exec_result import collect_exec_result
 from iarnet.providers.kubernetes.provider import CAPABILITIES
@@ -79,6 +84,7 @@ OPTIONAL_PROTOCOLS = {
     "exec": Exec,
     "freezing": Freezing,
     "port_inspection": PortInspection,
+    "written_files": WrittenFiles,
     "port_forwarding": PortForwarding,
 }
 PLATFORM_FEATURES = dict.fromkeys(("image_transfer", "volume_sizes"), True)
@@ -104,6 +110,8 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
     if all_transports:
         params += [pytest.param(transport, marks=[*marks, pytest.mark.search]) for transport in ("tls", "ssh")]
     required = [name for mark in metafunc.definition.iter_markers("requires") for name in mark.args]
+    if "written_files" in required:  # an instance in memory has no file system
+        params = [each for each in params if each not in ("memory", "peer-memory")]
     slow_marks = {"kubernetes": [*marks, pytest.mark.slow], "qemu": [needs_x86, pytest.mark.slow]}
     params += [
         pytest.param(id, marks=slow_marks.get(id, []))
@@ -357,6 +365,50 @@ async def test_deploying_again_adopts(harness: ProviderHarness) -> None:
     await harness.exit_instance(first.name, 1)
     revived = await harness.restarted().deploy(instance_spec(harness, epoch=2))
     assert (revived.id, revived.state, revived.exit_code) == (first.id, "running", None)
+
+
+@pytest.mark.remote
+@pytest.mark.requires("written_files")
+async def test_written_files_are_exported_from_a_kept_container(harness: ProviderHarness) -> None:
+    await (provider := harness.provider).check_health()
+    script = """set -e; mkdir -p /srv/up/empty /srv/many /srv/logs /srv/none; cd /srv
+        for each in /tmp/a logs/a a.pid store/a up/b.log; do echo noise > $each; done
+        for n in $(seq 40); do echo $n > many/$n; done; rmdir none; rm /bin/ls
+        mkdir many/.cache; echo linked > many/.cache/a; ln many/.cache/a many/z; echo odd > many/$(printf '\\377')
+        echo data > up/a; ln -s /etc/passwd up/link; chmod 640 up/a; chown 7:8 up/a up"""
+    spec = instance_spec(
+        harness,
+        kind="job",
+        command=("sh", "-c", script),
+        ports=(),
+        capabilities=("CHOWN",),
+        volumes=(Volume(name="store", path="/srv/store"),),
+        files=(ContainerFile(name="key", path="/srv/up/key", value="secret"),),
+    )
+    files, kept = require_written_files(provider), build_kept_name("a" * 16)
+    await provider.wait_ready(spec, "completed", await provider.deploy(spec))
+    assert (await files.scan_files(spec.name, FileQuery())).directories == ("/srv/many", "/srv/up")
+    for _ in range(2):
+        await files.keep_container(spec.name, 1, "a" * 16)
+    assert await provider.list_instances(harness.owner, harness.app) == []
+    with pytest.raises(ProviderRefused):
+        await provider.restart(kept)
+
+    await provider.deploy(instance_spec(harness, epoch=2))
+    with pytest.raises(StaleEpoch):
+        await files.scan_files(spec.name, FileQuery(stop_epoch=1))
+    assert [each.state for each in await provider.list_instances(harness.owner, harness.app)] == ["running"]
+    assert await files.scan_files(spec.name, FileQuery(stop_epoch=2)) == FileScan()
+
+    with tarfile.open(fileobj=io.BytesIO(b"".join([chunk async for chunk in files.export_files(kept)]))) as archive:
+        found = {each.name.removeprefix("srv/"): each for each in archive}
+    many = {f"many/{name}" for name in (*range(1, 41), "z", "\udcff")}
+    assert found.keys() == {"srv", "many", *many, "up", "up/a", "up/b.log", "up/empty", "up/link"}
+    assert (found["up"].uid, found["up/a"].gid, found["up/a"].mode, found["up/a"].size) == (7, 8, 0o640, 5)
+    assert (found["up/link"].linkname, found["many/z"].size) == ("/etc/passwd", 7)
+    await provider.remove(kept, 0)
+    with pytest.raises(NotFound):
+        await anext(files.export_files(kept))
 
 
 @pytest.mark.requires("task_files")

@@ -42,6 +42,7 @@ from tools.bench import (
     throughput,
     tunnel_throughput,
     workflow_overhead,
+    written_files,
 )
 from tools.bench.load_generator import LoadGenerator, build_load_generator
 from tools.bench.options import Options
@@ -67,6 +68,7 @@ BENCHMARKS: dict[str, Benchmark] = {
     "operation_rate": operation_rate.run,
     "many_apps": many_apps.run,
     "noop_import": noop_import.run,
+    "written_files": written_files.run,
     "instance_restart": instance_restart.run,
     "task_rate": task_rate.run,
     "placement_rate": placement_rate.run,

@@ -34,6 +34,7 @@ def wire_planning(node: NodeAdapters) -> Wiring:
         settings.gateway.https_port,
         node.builder,
         PlacementContexts(store, settings.node_name, settings.placement_context),
+        retention=settings.retention.to_policy(),
         preview_domains=PreviewDomains(store, partial(ensure_certificate_watch, node.client, changed=True)),
     )
     return Wiring(shared=[planning.prepare_change], node_local=[planning.select_providers])

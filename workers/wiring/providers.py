@@ -9,6 +9,8 @@ from activities.instance_recovery import RecoveryActivities
 from activities.instances import InstanceActivities
 from activities.open_runs import is_run_open
 from activities.reconcile import ReconcileActivities
+from iarnet.data.volumes.lifecycle import VolumeHelpers
+from iarnet.data.volumes.saved_files import FileSaver
 from iarnet.monitoring.log_collector import AppLogCollector
 from workers.adapters.node import NodeAdapters
 from workers.adapters.providers_readonly import create_client_controller
@@ -20,8 +22,10 @@ def wire_providers(node: NodeAdapters) -> Wiring:
     store, providers, gateways, clock = node.store, node.providers, node.gateways, node.clock
     expect_events, supervisor = node.monitors.expect_events, node.supervisor
     logs = AppLogCollector(store, node.secrets.redact, node.settings.logs.max_bytes)
+    helpers = VolumeHelpers(store, providers, node.builder, node.owner, node.settings.volumes.helper_image)
+    files = FileSaver(store, providers, helpers, node.settings.retention.to_policy(), clock)
     instances = InstanceActivities(
-        store, providers, node.builder, gateways, expect_events, clock, node.firewall, logs
+        store, providers, node.builder, gateways, expect_events, clock, node.firewall, logs, files
     )
     locks = instances.removal_locks
     recovery = RecoveryActivities(
@@ -38,6 +42,7 @@ def wire_providers(node: NodeAdapters) -> Wiring:
         start_change=node.watches.start_change,
         is_open=partial(is_run_open, node.client),
         clean_up_tasks=node.tasks.janitor.schedule_cleanup,
+        files=files,
     )
     clients = create_client_controller(providers, store, supervisor.docker_urls, supervisor.local_cluster)
     return Wiring(

@@ -180,7 +180,9 @@ class MoveSaga(ChangeSaga):
         )
 
     async def _execute(self, deployment: Deployment, plan: Plan) -> None:
-        await PlanExecutor(plan, deployment.id, deployment.epoch, lambda *_: None, self.held_instances).run()
+        executor = PlanExecutor(plan, deployment.id, deployment.epoch, lambda *_: None, self.held_instances)
+        await executor.run()
+        self._early_notes += executor.notes
 
     def _describe_step(self, deployment: Deployment) -> MoveStepInput:
         return MoveStepInput(move_id=self._move.id, deployment=deployment)

@@ -56,6 +56,7 @@ from iarnet.models.rollout import RolloutRequest
 from iarnet.models.watch_state import AutoRestartHold
 from iarnet.models.workflow_io import ChangeRequest, ChangeResult, ImportRequest
 from iarnet.planning.retry_request import trim_oversized_request
+from iarnet.planning.written_files import describe_unrestored_files, select_file_warnings
 from workflows.change.executor import PlanExecutor
 from workflows.change.preview_databases import provision_databases
 from workflows.change.progress import ProgressTracker
@@ -67,6 +68,7 @@ from workflows.runtime.search_attributes import set_search_attributes
 from workflows.runtime.workflow_id import require_workflow_id
 
 _EXECUTION_STEPS = {"deploy": "deploying", "stop": "stopping", "delete": "deleting"}
+_CONFIRMABLE_TYPES = ("DeployApp", "StopApp", "DeleteApp")
 _REFUSAL_CODES = (InsufficientCapacity.__name__, ProviderRefused.__name__)
 _WAITING_CODES = (VolumeUnavailable.__name__, StopUnconfirmed.__name__)
 
@@ -85,6 +87,7 @@ class ChangeSaga:
         self._needs_databases = False
         self._plan: Plan | None = None
         self._executor: PlanExecutor | None = None
+        self._early_notes: list[str] = []
         self._refusal: DeploymentFailure | None = None
         self.tracker = ProgressTracker(request.app)
         self.held_instances: set[str] = set()
@@ -267,7 +270,11 @@ class ChangeSaga:
         return analyzed.commit
 
     async def _prepare(self, deployment: Deployment, request: ChangeRequest, kind: ChangeKind) -> Plan:
-        prepare = PrepareChangeInput(deployment=deployment, request=request, kind=kind, commit=self._commit)
+        info = workflow.info()
+        may_ask = info.workflow_type in _CONFIRMABLE_TYPES and info.parent is None and self._plan is None
+        prepare = PrepareChangeInput(
+            deployment=deployment, request=request, kind=kind, commit=self._commit, may_ask=may_ask
+        )
         return await self._request_plan(prepare, PREPARE_OPTIONS)
 
     async def _request_plan(self, prepare: PrepareChangeInput, options: ActivityOptions) -> Plan:
@@ -333,7 +340,12 @@ class ChangeSaga:
     async def _roll_back(self, deployment: Deployment, plan: Plan) -> None:
         """Plan and execute a return to the previous revision, or a stop if there was none."""
         request = self._request.model_copy(
-            update={"revision": deployment.previous_revision or None, "components": (), "cause": "rollback"}
+            update={
+                "revision": deployment.previous_revision or None,
+                "components": (),
+                "cause": "rollback",
+                "restore_files": {},
+            }
         )
         kind: ChangeKind = "deploy" if deployment.previous_revision else "stop"
         prepare = PrepareChangeInput(
@@ -353,7 +365,15 @@ class ChangeSaga:
             )
             await rollback.run()
         finally:
-            self.tracker.set_rollback_leftovers(list_unreverted_effects(self._executor, rollback))
+            notes = [note for each in (self._executor, rollback) if each for note in each.notes]
+            files = select_file_warnings([*self._early_notes, *notes])
+            self.tracker.set_rollback_leftovers(
+                (
+                    *list_unreverted_effects(self._executor, rollback),
+                    *files,
+                    *describe_unrestored_files(self._request, self._executor.results if self._executor else ()),
+                )
+            )
 
     async def _remove_failed(self, deployment: Deployment) -> None:
         """Remove the instances that failed to start. Their last log lines are kept with the failure."""
@@ -403,7 +423,11 @@ class ChangeSaga:
                 status=status,
                 progress=self.tracker.preview_result(status, failure),
                 failure=failure,
-                notes=(*(self._plan.notes if self._plan else ()), *(self._executor.notes if self._executor else ())),
+                notes=(
+                    *(self._plan.notes if self._plan else ()),
+                    *self._early_notes,
+                    *(self._executor.notes if self._executor else ()),
+                ),
                 reverted_overrides=self._list_reverted_overrides(status),
                 duration_s=duration_s,
             ),

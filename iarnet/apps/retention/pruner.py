@@ -7,6 +7,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field
 
 from iarnet.apps.retention.selection import AppHistory, list_image_identities, list_removable_references
+from iarnet.data.volumes.saved_files import delete_saved_files
 from iarnet.errors import IarnetError, ProviderUnavailable
 from iarnet.models.app import App
 from iarnet.models.image import find_image_app
@@ -76,6 +77,8 @@ class Pruner:
         """Remove what has expired. A provider or an application that fails is reported, and the others continue."""
         async with self._lock:
             state, started_at = _Pass(dry_run), loop_time()
+            if not only_images:  # first, because a kept container uses its image
+                await self._prune_saved_files(state)
             histories = [await self._retain_app(state, app) for app in await self._store.apps.list()]
             for provider in await self._store.providers.list_states():
                 if provider.info.home == self._node and provider.info.runs_containers and not provider.is_advertised:
@@ -93,6 +96,22 @@ class Pruner:
             busy_apps=tuple(sorted(state.busy_apps)),
             problems=tuple(state.problems),
         )
+
+    async def remove_deleted_files(self, *, dry_run: bool = False) -> PruneReport:
+        """Remove only the kept containers that users have deleted."""
+        await self._prune_saved_files(state := _Pass(dry_run), only_deleted=True)
+        return PruneReport(node=self._node, items=tuple(state.items), problems=tuple(state.problems))
+
+    async def _prune_saved_files(self, state: _Pass, *, only_deleted: bool = False) -> None:
+        foreign = {s.info.id for s in await self._store.providers.list_states() if s.info.home != self._node}
+        for saved in await self._store.saved_files.list():
+            is_due = saved.expires_at <= (saved.saved_at if only_deleted else self._clock())
+            if is_due and not (saved.storage == "container" and saved.provider_id in foreign):
+                with state.report_problems(saved.id):
+                    if not state.dry_run:
+                        await delete_saved_files(self._store, self._providers, saved)
+                    item = PrunedItem(kind="saved-files", app=saved.app, name=saved.id, size_bytes=saved.size_bytes)
+                    state.items.append(item)
 
     async def _retain_app(self, state: _Pass, app: App) -> AppHistory:
         """Load an application's past, and add the images that it keeps to the pass."""

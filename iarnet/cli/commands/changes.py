@@ -13,6 +13,7 @@ from iarnet.cli.arguments import (
     FetchOption,
     ForceOption,
     ForceRecreateOption,
+    KeepContainersOption,
     NameOption,
     NoCacheOption,
     OnFailureOption,
@@ -67,6 +68,7 @@ def deploy_app(
     credential: CredentialOption = None,
     subdir: SubdirOption = "",
     orphan_volumes: OrphanVolumesOption = False,
+    keep_containers: KeepContainersOption = False,
     force: ForceOption = False,
     skip_rollout: Annotated[
         bool, typer.Option("--skip-rollout", help="Replace all components at once, whatever their rollout strategy.")
@@ -87,6 +89,7 @@ def deploy_app(
         "on_failure": on_failure,
         "fetch": fetch,
         "orphan_volumes": orphan_volumes,
+        **({"keep_containers": True} if keep_containers else {}),
         "force": force,
         **({"skip_rollout": True} if skip_rollout else {}),
         "pull": pull,
@@ -107,9 +110,13 @@ def deploy_app(
     _run_change(session, app, "deploy", body, detach=detach)
 
 
-def stop_app(ctx: typer.Context, app: AppArgument, detach: DetachOption = False) -> None:
+def stop_app(
+    ctx: typer.Context, app: AppArgument, detach: DetachOption = False, keep_containers: KeepContainersOption = False
+) -> None:
     """Stop an application and keep its data."""
-    _run_change(get_session(ctx), app, "stop", detach=detach)
+    session = get_session(ctx)
+    run = session.client.post("apps", validate_app_name(app), "stop", keep_containers=keep_containers or None)
+    report_outcome(session, app, "stop", run, detach=detach)
 
 
 def start_app(ctx: typer.Context, app: AppArgument, detach: DetachOption = False) -> None:
@@ -138,6 +145,7 @@ def retry_app(
     ] = None,
     detach: DetachOption = False,
     orphan_volumes: OrphanVolumesOption = False,
+    keep_containers: KeepContainersOption = False,
 ) -> None:
     """Retry the last deployment, optionally with overrides.
 
@@ -153,6 +161,7 @@ def retry_app(
         "on_failure": on_failure,
         "fetch": fetch,
         "orphan_volumes": orphan_volumes,
+        **({"keep_containers": True} if keep_containers else {}),
     }
     if fetch is not False:
         warn_about_uncommitted_changes(session, app)
@@ -219,6 +228,7 @@ def delete_app(
         bool, typer.Option("--delete-data", help="Delete its volumes too. This can't be undone.")
     ] = False,
     detach: DetachOption = False,
+    keep_containers: KeepContainersOption = False,
 ) -> None:
     """Delete an application.
 
@@ -226,7 +236,9 @@ def delete_app(
     """
     session = get_session(ctx)
     confirm_action(session, f"Delete {app}{' and all its data' if delete_data else ''}?", yes=yes)
-    run = session.client.delete("apps", validate_app_name(app), keep_data=not delete_data)
+    run = session.client.delete(
+        "apps", validate_app_name(app), keep_data=not delete_data, keep_containers=keep_containers or None
+    )
     report_outcome(session, app, "delete", run, detach=detach)
 
 
@@ -274,7 +286,11 @@ def report_outcome(session: CliSession, app: str, verb: str, run: dict[str, Any]
         )
     try:
         outcome = follow_run(session, run)
-    except IarnetError:
+    except IarnetError as error:
+        is_interactive = session.output.err.is_terminal and not session.output.json
+        if isinstance(error, ConfirmationRequired) and error.where == "keep_containers" and is_interactive:
+            confirm_action(session, f"{error.message}\n{error.hint}\nContinue without these files?", yes=False)
+            return report_outcome(session, app, verb, _repeat_keeping_containers(session, app, verb), detach=False)
         if verb not in ("stop", "restart", "delete", "env") and not session.output.json:
             _print_stored_overrides(session, app)
         raise
@@ -289,6 +305,14 @@ def report_outcome(session: CliSession, app: str, verb: str, run: dict[str, Any]
     for note in result.get("notes", ()):
         session.output.print_plan_note(note)
     return None
+
+
+def _repeat_keeping_containers(session: CliSession, app: str, verb: str) -> Any:
+    if verb == "delete":
+        return session.client.delete("apps", app, keep_containers=True)
+    if verb == "stop":
+        return session.client.post("apps", app, "stop", keep_containers=True)
+    return session.client.post("apps", app, "retry", body={"keep_containers": True, "fetch": False})
 
 
 def _print_stored_overrides(session: CliSession, app: str) -> None:

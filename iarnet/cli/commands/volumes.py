@@ -1,14 +1,29 @@
 """The `volumes` commands."""
 
+from pathlib import Path
 from typing import Annotated, Any
 
 import typer
 
-from iarnet.cli.arguments import YesOption, confirm_action
+from iarnet.cli.arguments import (
+    AppArgument,
+    ComponentArgument,
+    DetachOption,
+    YesOption,
+    confirm_action,
+    validate_app_name,
+)
+from iarnet.cli.commands.backups import format_time
+from iarnet.cli.commands.changes import report_outcome
 from iarnet.cli.session import get_session
 from iarnet.errors import InvalidInput
 
 _COLUMNS = ("name", "application", "component", "provider", "size", "state")
+_FILE_COLUMNS = ("id", "application", "component", "directories", "size", "storage", "expires")
+
+_FilesArgument = Annotated[
+    str, typer.Argument(metavar="ID", help="As `iarnet volumes files ls` shows it.", show_default=False)
+]
 
 
 def list_volumes(
@@ -68,6 +83,74 @@ def confirm_volumes(
     found = session.client.post("volumes", app, "confirm", body={"component": component, "provider": provider})
     lines = [f"{app}/{each['key']} is on {each['provider_id']}." for each in found["volumes"]]
     session.output.print_result(found, "\n".join([*lines, f"Start the component with `iarnet start {app}`."]))
+
+
+def create_volumes(
+    ctx: typer.Context,
+    app: AppArgument,
+    component: ComponentArgument,
+    directories: Annotated[
+        list[str], typer.Argument(metavar="DIRECTORY...", help="Such as /app/uploads.", show_default=False)
+    ],
+    detach: DetachOption = False,
+) -> None:
+    """Turn directories into volumes, with their files.
+
+    The component restarts. The volumes get the files of its instances, its saved files and those of its image.
+    """
+    session, body = get_session(ctx), {"component": component, "directories": directories}
+    run = session.client.post("volumes", validate_app_name(app), body=body)
+    report_outcome(session, app, "volume creation", run, detach=detach)
+
+
+def list_saved_files(
+    ctx: typer.Context,
+    app: Annotated[
+        str, typer.Argument(metavar="APP", help="List only this application's files.", show_default=False)
+    ] = "",
+) -> None:
+    """List what removed instances had written outside their volumes."""
+    session = get_session(ctx)
+    found = session.client.get("saved-files", app=app or None)
+    if session.output.json or not found["saved_files"]:
+        session.output.print_result(found, "No saved files.")
+    else:
+        session.output.print_table(_FILE_COLUMNS, map(_format_saved_files, found["saved_files"]))
+
+
+def download_saved_files(ctx: typer.Context, app: AppArgument, id: _FilesArgument) -> None:
+    """Download saved files as APP-ID.tar into the current directory."""
+    session = get_session(ctx)
+    path = session.cwd / f"{validate_app_name(app)}-{Path(id).name}.tar"
+    try:
+        path.touch(0o600, exist_ok=False)
+        try:
+            with path.open("wb") as file:
+                session.client.download_to(file, "saved-files", app, id)
+        except BaseException:
+            path.unlink()
+            raise
+    except OSError as error:
+        hint = "Run the command in another directory."
+        raise InvalidInput(f"Cannot write {path.name}: {error.strerror}.", where=str(path), hint=hint) from error
+    session.output.print_result({"path": str(path)}, f"Wrote {path.name}.")
+
+
+def delete_saved_files(ctx: typer.Context, app: AppArgument, id: _FilesArgument, yes: YesOption = False) -> None:
+    """Delete saved files before they expire."""
+    session = get_session(ctx)
+    confirm_action(session, f"Delete the saved files {id} of {validate_app_name(app)}?", yes=yes)
+    session.client.delete("saved-files", app, id)
+    session.output.print_result({"id": id, "removed": True}, f"Deleted the saved files {id}.")
+
+
+def _format_saved_files(saved: dict[str, Any]) -> tuple[str, ...]:
+    from iarnet.models.quantity import format_size
+
+    paths = ", ".join(f"{each} (restored)" if each in saved["restored"] else each for each in saved["directories"])
+    storage = "archive" if saved["storage"] == "archive" else f"container on {saved['provider_id']}"
+    size, expires = format_size(saved["size_bytes"]), format_time(saved["expires_at"])
+    return (saved["id"], saved["app"], saved["component"], paths or "unknown", size, storage, expires)
 
 
 def _row(volume: dict[str, Any]) -> tuple[str, ...]:

@@ -15,6 +15,7 @@ A *mirror* is such a copy between the roots of one helper. It skips a file if `_
 import ctypes
 import errno
 import fcntl
+import filecmp
 import hashlib
 import json
 import os
@@ -271,14 +272,48 @@ class Agent:
         """Replace the content of the first root with a tar archive."""
         with self._lock_for_writing():
             _clear_directory(self._roots[0])
-            options = ("--extract", "--same-owner", "--same-permissions", "--ignore-zeros")
-            with suppress(BrokenPipeError), self._start_tar(options, stdin=subprocess.PIPE) as tar:
-                assert tar.stdin
-                while data := self._channel.read(MAX_FRAME_BYTES):
-                    tar.stdin.write(data)
-            self._check_tar(tar, allowed=(0,))
+            self._unpack()
             _flush(self._roots)
         return {}
+
+    def merge(self) -> dict[str, Any]:
+        """Add one directory of a container's tar archive to the first root, without replacing anything.
+
+        A message precedes the archive. It has the container's `mount` path of the root, the `directory`, and the
+        name in the root for `conflicts`: the files that differ from existing ones.
+        """
+        request, _ = next(self._channel.receive_messages())
+        root = os.path.realpath(self._roots[0])
+        staging = f"{root}/.iarnet-staging"
+        with self._lock_for_writing():
+            _remove(staging)
+            is_empty = not os.listdir(root)
+            os.mkdir(staging, 0o700)
+            try:
+                Agent(self._channel, self._state, [staging])._unpack()
+                source, mount = staging + request["directory"], staging + request["mount"]
+                if os.path.realpath(source) != source or not os.path.isdir(source):
+                    return {}
+                if is_empty:
+                    os.chown(root, os.stat(mount).st_uid, os.stat(mount).st_gid)
+                    shutil.copymode(mount, root)
+                _remove_siblings(source, mount)
+                if has_conflicts := _move_missing(mount, root):
+                    _remove(conflicts := f"{root}/{request['conflicts']}")
+                    os.rename(mount, conflicts)
+                    os.chmod(conflicts, 0o700)
+            finally:
+                _remove(staging)
+            _flush(self._roots)
+        return {"has_conflicts": has_conflicts}
+
+    def _unpack(self) -> None:
+        options = ("--extract", "--same-owner", "--same-permissions", "--ignore-zeros")
+        with suppress(BrokenPipeError), self._start_tar(options, stdin=subprocess.PIPE) as tar:
+            assert tar.stdin
+            while data := self._channel.read(MAX_FRAME_BYTES):
+                tar.stdin.write(data)
+        self._check_tar(tar, allowed=(0,))
 
     def _mirror(self, cutoff_ns: int) -> dict[str, Any]:
         sources, targets = self._roots[: len(self._roots) // 2], self._roots[len(self._roots) // 2 :]
@@ -675,6 +710,40 @@ def _apply_metadata(path: str, entry: Entry) -> None:
 def _clear_directory(path: str) -> None:
     for name in os.listdir(path):
         _remove(f"{path}/{name}")
+
+
+def encode_message(header: Entry) -> bytes:
+    """Return a message without a payload, as input for a command."""
+    encoded = json.dumps(header).encode()
+    return _MESSAGE_HEADER.pack(len(encoded), 0) + encoded
+
+
+def _remove_siblings(path: str, top: str) -> None:
+    """Remove everything below `top` that is neither in `path` nor above it."""
+    while len(path) > len(top):
+        path, kept = os.path.split(path)
+        for name in set(os.listdir(path)) - {kept}:
+            _remove(f"{path}/{name}")
+
+
+def _move_missing(source: str, target: str) -> bool:
+    """Move what `target` lacks, without following links. Return whether differing files remain in `source`."""
+    for name in sorted(os.listdir(source)):
+        old, new = f"{source}/{name}", f"{target}/{name}"
+        database, _, suffix = name.rpartition("-")
+        if database and suffix in ("wal", "shm", "journal") and os.path.lexists(f"{source}/{database}"):
+            continue  # SQLite would apply this journal to another version of its database
+        if not os.path.lexists(new):
+            os.rename(old, new)
+            continue
+        kinds = {stat.S_IFMT(os.lstat(path).st_mode) for path in (old, new)}
+        if (
+            (kinds == {stat.S_IFDIR} and not _move_missing(old, new))
+            or (kinds == {stat.S_IFREG} and filecmp.cmp(old, new, shallow=False))
+            or (kinds == {stat.S_IFLNK} and os.readlink(old) == os.readlink(new))
+        ):
+            _remove(old)
+    return bool(os.listdir(source))
 
 
 def _remove(path: str) -> None:

@@ -4,10 +4,13 @@ Names, content, holes, links, owners, modes, modification times, POSIX ACLs and 
 Sockets are left out. Every function raises like `AgentCall.run`.
 """
 
+import posixpath
+import zlib
 from collections.abc import AsyncGenerator, AsyncIterable, Callable, Sequence
 from contextlib import aclosing
 from dataclasses import dataclass
 
+from iarnet.data.volumes.agent import encode_message
 from iarnet.data.volumes.agent_calls import AgentCall
 from iarnet.errors import Conflict
 from iarnet.models.volume_helper import (
@@ -81,6 +84,23 @@ class MountedVolumes:
         """Run `integrity_check` on each file with a SQLite header, in a volume that is not in use."""
         await (call := self.select(key).prepare_call("check_sqlite")).run()
         return call.parse_result(SqliteReport)
+
+    async def merge_archive(self, directory: str, chunks: AsyncIterable[bytes], *, source: str) -> str:
+        """Add `directory` from a tar archive of a container's root to the helper's only volume, which holds it.
+
+        Returns:
+            The container's path of the files that differ from existing ones, named after `source`, or "" if none do.
+        """
+        mount = posixpath.normpath(self.helper.volumes[0].path)
+        conflicts = f".iarnet-conflicts-{source}-{zlib.crc32(directory.encode()):08x}"
+
+        async def send() -> AsyncGenerator[bytes, None]:
+            yield encode_message({"mount": mount, "directory": directory, "conflicts": conflicts})
+            async for chunk in chunks:
+                yield chunk
+
+        await (call := self.prepare_call("merge")).run_from(send())
+        return f"{mount}/{conflicts}" if call.result.get("has_conflicts") else ""
 
     async def measure(self) -> VolumeSpace:
         """Return the used and the free space."""

@@ -16,6 +16,7 @@ from iarnet.models.reconciliation import ManagedObject
 from iarnet.models.resources import Capacity
 from iarnet.models.retention import StoredImage
 from iarnet.models.traffic import AppNetwork
+from iarnet.models.written_files import FileQuery, FileScan
 from iarnet.providers.base import ByteStream, ContainerProvider, ExecSession, ImageSource
 from iarnet.providers.capabilities import (
     require_disk_measurement,
@@ -25,6 +26,7 @@ from iarnet.providers.capabilities import (
     require_network_lookup,
     require_port_forwarding,
     require_task_files,
+    require_written_files,
 )
 
 T = TypeVar("T")
@@ -109,6 +111,21 @@ class ControlledProvider:
     async def measure_disk(self, name: str) -> int:
         """Measure what an instance has written."""
         return await require_disk_measurement(self._provider).measure_disk(await self._require_instance(name))
+
+    async def scan_files(self, name: str, query: FileQuery) -> FileScan:
+        """Find the data that an instance has written."""
+        return await require_written_files(self._provider).scan_files(await self._require_instance(name), query)
+
+    async def export_files(self, name: str, include: tuple[str, ...] = ()) -> AsyncGenerator[bytes, None]:
+        """Stream the data that an instance has written."""
+        await self._require_instance(name)
+        async with _closing(require_written_files(self._provider).export_files(name, include)) as chunks:
+            async for chunk in chunks:
+                yield chunk
+
+    async def keep_container(self, name: str, epoch: int, id: str) -> None:
+        """Keep an instance's stopped container."""
+        await require_written_files(self._provider).keep_container(await self._require_instance(name), epoch, id)
 
     async def export_outputs(self, name: str) -> AsyncGenerator[bytes, None]:
         """Stream an instance's outputs."""

@@ -319,7 +319,7 @@ class LeaseService:
         async with self._lock(lease_id):
             lease = self._require_cleaned_up(await self._require(lease_id))
             partition = self.partitions.get(lease.scope)
-            volumes = await partition.list_objects(lease.app, "volume")
+            volumes = await partition.list_data(lease.app)
             for volume in volumes:
                 await partition.remove_object(volume)
             if volumes:
@@ -416,7 +416,7 @@ class LeaseService:
                 self._cleaned_up.notify_all()
         # The volumes of a local scope are this node's own again.
         is_returned = lease.scope.is_local and lease.state == "released"
-        if is_returned or (lease.state != "evicted" and not await partition.list_objects(lease.app, "volume")):
+        if is_returned or (lease.state != "evicted" and not await partition.list_data(lease.app)):
             await self._forget(lease)
 
     async def _forget(self, lease: PeerLease) -> None:
@@ -439,7 +439,7 @@ class LeaseService:
         volumes = None
         with suppress(IarnetError, TimeoutError):  # the provider is unavailable, so the volumes are unknown
             async with asyncio.timeout(_VOLUME_LISTING_TIMEOUT_S):
-                found = await self.partitions.get(lease.scope).list_objects(lease.app, "volume")
+                found = await self.partitions.get(lease.scope).list_data(lease.app)
             volumes = tuple(sorted(each.name for each in found))
         return PeerLeaseStatus(
             **dict(lease) | {"renewed_at": self._get_contact(lease)},

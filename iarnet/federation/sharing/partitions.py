@@ -71,6 +71,10 @@ class Partition:
         await asyncio.gather(*(self.provider.remove(each.name, epoch) for each in instances))
         await self.provider.release(app, epoch)
 
+    async def list_data(self, app: str) -> list[ManagedObject]:
+        """List what outlives an application's lease: its kept containers, then the volumes that they may mount."""
+        return [*await self.list_objects(app, "kept-container"), *await self.list_objects(app, "volume")]
+
     async def list_objects(self, app: str, kind: str) -> list[ManagedObject]:
         """List an application's objects of one kind."""
         objects = await self.provider.list_managed_objects(self.owner)

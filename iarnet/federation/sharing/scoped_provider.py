@@ -37,6 +37,7 @@ from iarnet.models.retention import StoredImage
 from iarnet.models.sharing import CAPACITY_WAIT_S, PeerLease, Scope, split_remote_id
 from iarnet.models.traffic import AppNetwork
 from iarnet.models.workload import TASK_APP, is_task_app
+from iarnet.models.written_files import FileQuery, FileScan
 from iarnet.providers.base import ByteStream, ContainerProvider, ExecSession, ImageSource
 from iarnet.providers.capabilities import (
     get_port_inspection,
@@ -51,6 +52,7 @@ from iarnet.providers.capabilities import (
     require_network_lookup,
     require_port_forwarding,
     require_task_files,
+    require_written_files,
 )
 
 T = TypeVar("T")
@@ -397,6 +399,20 @@ class ScopedProvider:
         async with self._partition.lock("disk measurement"):
             return await require_disk_measurement(self._provider).measure_disk(_require_instance_name(name))
 
+    async def scan_files(self, name: str, query: FileQuery) -> FileScan:
+        """Scan one of the scope's instances."""
+        _require_epoch(query.stop_epoch or 0)
+        async with self._partition.lock(_require_instance_name(name)):
+            return await require_written_files(self._provider).scan_files(name, query)
+
+    def export_files(self, name: str, include: tuple[str, ...] = ()) -> AsyncGenerator[bytes, None]:
+        """Stream the written files of one of the scope's instances."""
+        return require_written_files(self._provider).export_files(_require_instance_name(name), include)
+
+    async def keep_container(self, name: str, epoch: int, id: str) -> None:
+        """Keep the stopped container of one of the scope's instances, and release its resources."""
+        await run_to_completion(self._keep_container(_require_instance_name(name), _require_epoch(epoch), id))
+
     def export_outputs(self, name: str) -> AsyncGenerator[bytes, None]:
         """Stream the outputs of one of the scope's instances. Its inputs are staged by `MemberScope.deploy`."""
         return require_task_files(self._provider).export_outputs(_require_instance_name(name))
@@ -492,6 +508,12 @@ class ScopedProvider:
             was_killed = await self._provider.remove(name, epoch)
             await self._release_resources(name, instance.app if instance else None)
             return was_killed
+
+    async def _keep_container(self, name: str, epoch: int, id: str) -> None:
+        async with self._partition.lock(name):
+            await require_written_files(self._provider).keep_container(name, epoch, id)
+            if await self._provider.inspect(name) is None:
+                await self._release_resources(name, None)
 
     async def _remove_object(self, resource: ManagedObject, epoch: int) -> None:
         is_network = resource.kind == "network"

@@ -19,6 +19,7 @@ ArchiveEntry = tuple[tarfile.TarInfo, IO[bytes] | None]
 
 _CHUNK_BYTES = 1 << 20
 _MODE_DIRECTORY = 1 << 31  # the engine reports modes as Go's `fs.FileMode`
+_MODE_TYPE = 0x8F280000  # `fs.ModeType`
 
 
 class ContainerArchive:
@@ -37,6 +38,11 @@ class ContainerArchive:
         """Return whether the path is a directory. A symbolic link to one is not."""
         status = self._stat(path)
         return bool(status and status["mode"] & _MODE_DIRECTORY)
+
+    def measure_file(self, path: str) -> int:
+        """Return the size of a regular file in bytes, or 0 for anything else."""
+        status = self._stat(path)
+        return int(status["size"]) if status and not status["mode"] & _MODE_TYPE else 0
 
     def _stat(self, path: str) -> dict[str, Any] | None:
         try:
@@ -60,17 +66,18 @@ class ContainerArchive:
 
     def is_empty(self, directory: str) -> bool:
         """Return whether a directory has no entries, without reading them all."""
-        with self._stream(directory) as archive:
+        with self.stream(directory) as archive:
             archive.next()
             return archive.next() is None
 
     def stat(self, path: str) -> tarfile.TarInfo:
         """Return the type, mode and owner of an existing path."""
-        with self._stream(path) as archive:
+        with self.stream(path) as archive:
             return next(iter(archive))
 
     @contextmanager
-    def _stream(self, path: str) -> Iterator[tarfile.TarFile]:
+    def stream(self, path: str) -> Iterator[tarfile.TarFile]:
+        """Yield an archive of an existing path, which can be read once and in order."""
         with (
             send_engine_request(self._client, "GET", self._url, params={"path": path}, stream=True) as got,
             tarfile.open(fileobj=got.raw, mode="r|*") as archive,

@@ -28,6 +28,7 @@ EPOCH_LABEL = "iarnet.epoch"
 SPEC_LABEL = "iarnet.spec"
 PORTS_LABEL = "iarnet.ports"
 VOLUMES_LABEL = "iarnet.volumes"
+FILES_LABEL = "iarnet.files"
 IMAGE_LABEL = "iarnet.image"
 DEVICES_LABEL = "iarnet.devices"
 BANDWIDTH_LABEL = "iarnet.bandwidth"
@@ -74,6 +75,7 @@ def instance_labels(spec: InstanceSpec) -> dict[str, str]:
         SPEC_LABEL: spec.spec_hash,
         PORTS_LABEL: ",".join(_port_key(p) for p in spec.ports),
         DEVICES_LABEL: _GRANTS.dump_json(spec.devices).decode() if spec.devices else "",
+        **({FILES_LABEL: "\n".join(normalize_path(file.path) for file in spec.files)} if spec.files else {}),
         **({BANDWIDTH_LABEL: str(spec.container.bandwidth_bps)} if spec.container.bandwidth_bps else {}),
     }
 

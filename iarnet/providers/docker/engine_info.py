@@ -86,6 +86,7 @@ def _detected_fields(
         port_forwarding=port_forwarding,
         disk_limit="measured",
         task_files=True,
+        written_files=True,
     )
     return {"architecture": parse_architecture(info), "capabilities": capabilities}
 

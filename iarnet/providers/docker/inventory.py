@@ -8,6 +8,7 @@ from typing import Any
 from iarnet.errors import Conflict, ProviderError, SpecMismatch
 from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.models.reconciliation import ManagedObject
+from iarnet.models.written_files import is_kept_name
 from iarnet.providers.docker.container_spec import (
     APP_LABEL,
     COMPONENT_LABEL,
@@ -87,6 +88,10 @@ class ResourceInventory:
         try:
             await self._engine.call(lambda c: remove_volume(c, id))
         except Conflict as e:
+            users = await self._engine.query(lambda c: c.containers(all=True, filters={"volume": id}))
+            if any(is_kept_name(name.partition(".")[0]) for each in users for name in container_names(each)):
+                message = f"Volume {id} is mounted by a container that `iarnet volumes files ls` lists."
+                raise Conflict(message, hint="Delete that with `iarnet volumes files rm`.") from e
             raise Conflict(
                 f"Volume {id} is in use.", hint=f"List its containers with `docker ps -a --filter volume={id}`."
             ) from e
@@ -98,6 +103,8 @@ class ResourceInventory:
             return ManagedObject(kind="gateway", id=listed["Id"], name=provider_id)
         if not _has_instance_labels(labels):
             return None
+        if is_kept_name(name := next(iter(container_names(listed)), "").removesuffix(names.container(""))):
+            return ManagedObject(kind="kept-container", id=listed["Id"], name=name, app=labels[APP_LABEL])
         try:
             instance = instance_from_labels(
                 labels, self._provider_id, id=listed["Id"], state=parse_container_state(listed["State"])

@@ -16,6 +16,7 @@ from iarnet.errors import (
     PortTaken,
     ProviderError,
     ProviderRefused,
+    ProviderUnavailable,
     SpecMismatch,
     StaleEpoch,
 )
@@ -33,6 +34,7 @@ from iarnet.models.retention import StoredImage
 from iarnet.models.sharing import ImagePolicy
 from iarnet.models.traffic import AppNetwork
 from iarnet.models.volume_helper import is_volume_helper
+from iarnet.models.written_files import FileQuery, FileScan, build_kept_name, is_kept_name
 from iarnet.providers.base import ByteStream, ImageSource, SecretReader
 from iarnet.providers.container_inputs import rewrite_fixed_addresses
 from iarnet.providers.devices.inventory import DeviceInventory
@@ -77,6 +79,7 @@ from iarnet.providers.docker.probe import ContainerProber
 from iarnet.providers.docker.stop import ContainerStopper
 from iarnet.providers.docker.usage_sampler import UsageSampler
 from iarnet.providers.docker.volumes import DockerVolumes
+from iarnet.providers.docker.written_files import LayerExport, WrittenPaths, scan_container
 from iarnet.providers.docker_engine.client import DockerEngineClient, none_if_not_found
 from iarnet.providers.docker_engine.connection import DockerEngineConnection
 from iarnet.providers.docker_engine.errors import is_container_start_failure, parse_conflicting_port
@@ -92,6 +95,7 @@ from iarnet.secrets.base import resolve_secret_references
 _THREADS_PER_START = 4
 _SLOW_THREADS = 32
 _REMOVAL_TIMEOUT_S = 60
+_SCAN_TIMEOUT_S = 60.0
 _RACE_TIMEOUT_S = 10.0
 _RACE_POLL_S = 0.05
 _UNSTARTABLE_STATES = ("removing", "dead")
@@ -257,7 +261,9 @@ class DockerProvider:
             found = await self._inspect_container(name)
             if found is None:
                 return False
-            await self._fence.admit(self._require_managed_labels(name, found)[APP_LABEL], epoch)
+            app = self._require_managed_labels(name, found)[APP_LABEL]
+            if not is_kept_name(name):
+                await self._fence.admit(app, epoch)
             killed = await self._stopper.stop(found)
             fault_injection.crash_if_fault_armed("container.stopped")
             await self._remove_container(found["Id"])
@@ -324,6 +330,46 @@ class DockerProvider:
             async for chunk in tar:
                 yield chunk
 
+    async def scan_files(self, name: str, query: FileQuery) -> FileScan:
+        """Find the data in the container's writable layer."""
+        if query.stop_epoch is None:
+            found, was_killed = await self._require_container(name), False
+        else:
+            async with self._lock(name):
+                found, was_killed = await self._stop_fenced(name, query.stop_epoch)
+        try:
+            scan = (await asyncio.wait_for(self._scan(found["Id"], query), _SCAN_TIMEOUT_S)).scan
+        except ProviderUnavailable:
+            raise
+        except (ProviderError, TimeoutError) as error:
+            reason = error.message[:400] if isinstance(error, ProviderError) else "timed out"
+            scan = FileScan(problem=f"Listing them failed ({reason})")
+        return scan.model_copy(update={"was_killed": was_killed})
+
+    async def export_files(self, name: str, include: tuple[str, ...] = ()) -> AsyncGenerator[bytes, None]:
+        """Stream the data in the container's writable layer."""
+        id = (await self._require_container(name))["Id"]
+        written = await self._scan(id, FileQuery(include=include))
+        async with aclosing(self._slow_engine.stream(lambda c: LayerExport(c, id, written), max_buffered=8)) as tar:
+            async for chunk in tar:
+                yield chunk
+
+    async def keep_container(self, name: str, epoch: int, id: str) -> None:
+        """Stop and rename the container."""
+        async with self._lock(name):
+            if await self._inspect_container(kept := build_kept_name(id)) is None:
+                found, _ = await self._stop_fenced(name, epoch)
+                await self._bandwidth.forget(found)
+                await self._engine.call(lambda c: c.rename(found["Id"], self._names.container(kept)))
+
+    async def _stop_fenced(self, name: str, epoch: int) -> tuple[dict[str, Any], bool]:
+        found = await self._require_container(name)
+        await self._fence.admit(found["Config"]["Labels"][APP_LABEL], epoch)
+        return found, await self._stopper.stop(found)
+
+    async def _scan(self, id: str, query: FileQuery) -> WrittenPaths:
+        return await self._slow_engine.query(lambda c: scan_container(c, id, query, is_local=self.connection.local))
+
     async def stop(self, name: str) -> bool:
         """Stop the instance's container, and return whether it had to be killed."""
         async with self._lock(name):
@@ -331,6 +377,7 @@ class DockerProvider:
 
     async def restart(self, name: str) -> Instance:
         """Stop the instance's container and start it again."""
+        self._require_startable(name)
         async with self._lock(name):
             found = await self._require_container(name)
             await self._stopper.stop(found)
@@ -753,7 +800,13 @@ class DockerProvider:
         labels = found["Config"]["Labels"] or {}
         return labels.get(OWNER_LABEL) == self._owner and NAME_LABEL in labels
 
+    def _require_startable(self, name: str) -> None:
+        """Refuse to run a kept container, which has no reservation and is not listed."""
+        if is_kept_name(name):
+            raise ProviderRefused(f"{name} is only kept for its files.", where=name, hint="Deploy a new instance.")
+
     def _validate_spec(self, spec: InstanceSpec) -> None:
+        self._require_startable(spec.name)
         if spec.owner != self._owner:
             raise ProviderRefused(
                 f"{spec.name} belongs to {spec.owner}, but provider {self.info.id} runs instances of {self._owner}.",

@@ -17,6 +17,7 @@ from iarnet.providers.peer.methods import (
     DEPLOY_WITH_FILES,
     ENSURE_IMAGE,
     EXECUTE,
+    EXPORT_FILES,
     EXPORT_OUTPUTS,
     FEEDS,
     Arguments,
@@ -24,12 +25,14 @@ from iarnet.providers.peer.methods import (
     ConnectArguments,
     DeployArguments,
     ExecuteArguments,
+    ExportArguments,
     Feed,
     ImageArguments,
     InstanceArguments,
 )
 from iarnet.providers.peer.port_forwarding import serve_connection
 from iarnet.providers.peer.task_files import serve_deployment, serve_outputs
+from iarnet.providers.peer.written_files import serve_files
 
 
 def register_provider_methods(methods: PeerMethods, scopes: ProviderScopes) -> None:
@@ -43,6 +46,7 @@ def register_provider_methods(methods: PeerMethods, scopes: ProviderScopes) -> N
     methods.add_stream(ENSURE_IMAGE, partial(_answer_stream, scopes, ImageArguments, serve_image))
     methods.add_stream(DEPLOY_WITH_FILES, partial(_answer_stream, scopes, DeployArguments, serve_deployment))
     methods.add_stream(EXPORT_OUTPUTS, partial(_answer_stream, scopes, InstanceArguments, serve_outputs))
+    methods.add_stream(EXPORT_FILES, partial(_answer_stream, scopes, ExportArguments, serve_files))
 
 
 async def _answer_call(

@@ -26,6 +26,7 @@ from iarnet.models.retention import StoredImage
 from iarnet.models.sharing import CAPACITY_WAIT_S
 from iarnet.models.task import TaskId
 from iarnet.models.traffic import AppNetwork
+from iarnet.models.written_files import Directories, FileQuery, FileScan, SavedFilesId
 from iarnet.network.base import CALL_TIMEOUT_S
 from iarnet.providers import capabilities
 from iarnet.providers.peer.base import ProviderScope
@@ -38,6 +39,7 @@ CONNECT = "provider.connect"
 ENSURE_IMAGE = "provider.ensure_image"
 DEPLOY_WITH_FILES = "provider.deploy_with_files"
 EXPORT_OUTPUTS = "provider.export_outputs"
+EXPORT_FILES = "provider.export_files"
 
 MAX_LISTED_IMAGES = 1000
 
@@ -141,6 +143,24 @@ class RemoveArguments(InstanceArguments):
     """The arguments of `Provider.remove`."""
 
     epoch: _Epoch
+
+
+class ScanArguments(InstanceArguments):
+    """The arguments of `WrittenFiles.scan_files`."""
+
+    query: FileQuery = FileQuery()
+
+
+class ExportArguments(InstanceArguments):
+    """The arguments of `WrittenFiles.export_files`."""
+
+    include: Directories = ()
+
+
+class KeepArguments(RemoveArguments):
+    """The arguments of `WrittenFiles.keep_container`."""
+
+    id: SavedFilesId
 
 
 class ReleaseArguments(Value):
@@ -338,6 +358,20 @@ MEASURE_DISK = Call(
     lambda s, a: capabilities.require_disk_measurement(s.provider).measure_disk(a.name),
     120.0,
 )
+SCAN_FILES = Call(
+    "provider.scan_files",
+    ScanArguments,
+    FileScan,
+    lambda s, a: capabilities.require_written_files(s.provider).scan_files(a.name, a.query),
+    _STOP_TIMEOUT_S,
+)
+KEEP_CONTAINER = Call(
+    "provider.keep_container",
+    KeepArguments,
+    None,
+    lambda s, a: capabilities.require_written_files(s.provider).keep_container(a.name, a.epoch, a.id),
+    _STOP_TIMEOUT_S,
+)
 PROBE = Call("provider.probe", ProbeArguments, ProbeResult, lambda s, a: s.provider.probe(a.name, a.check))
 LIST_LISTENERS = Call(
     "provider.list_listeners", InstanceArguments, tuple[ListeningSocket, ...] | None, _list_listeners
@@ -410,6 +444,7 @@ EVENTS = Feed("provider.events", NoArguments, ProviderEvent, lambda s, _: s.prov
 
 CALLS: tuple[Call[Any, Any], ...] = (
     *(RESERVE_TASK, HOLD_ALLOCATION, WAIT_FOR_CAPACITY, PREEMPT, FREEZE),
+    *(SCAN_FILES, KEEP_CONTAINER),
     *(CHECK_HEALTH, CAPACITY, USAGE, DEPLOY, WAIT_READY, STOP, RESTART, REMOVE, RELEASE, INSPECT, LIST_INSTANCES),
     *(LIST_MANAGED_OBJECTS, REMOVE_MANAGED_OBJECT, MEASURE_VOLUMES, MEASURE_DISK, PROBE, LIST_LISTENERS),
     *(LIST_IMAGE_VOLUME_PATHS, ENSURE_NETWORK, FIND_NETWORK, RESTRICT_EGRESS, IS_HOST_PORT_FREE),

@@ -21,6 +21,7 @@ from iarnet.models.retention import StoredImage
 from iarnet.models.traffic import AppNetwork
 from iarnet.models.volume_helper import HELPER_COMPONENT, is_volume_helper
 from iarnet.models.workload import build_task_instance_name, is_task_app
+from iarnet.models.written_files import FileQuery, FileScan
 from iarnet.network.base import CALL_TIMEOUT_S, PeerCalls
 from iarnet.providers.base import ByteStream, ImageSource, SecretReader
 from iarnet.providers.peer import methods, task_files
@@ -31,6 +32,7 @@ from iarnet.providers.peer.images import send_image
 from iarnet.providers.peer.methods import Arguments, Feed, InstanceArguments, NoArguments, Result
 from iarnet.providers.peer.port_forwarding import open_peer_connection
 from iarnet.providers.peer.secrets import list_secret_names, read_secrets
+from iarnet.providers.peer.written_files import receive_files
 from iarnet.providers.staged_inputs import StagedInputs
 from iarnet.runtime.tracing import trace_methods
 
@@ -166,6 +168,18 @@ class PeerProvider:
     async def stage_files(self, spec: InstanceSpec, inputs: IO[bytes]) -> None:
         """Keep the archive for `deploy`, which sends it."""
         self._staged.add(spec.name, inputs)
+
+    async def scan_files(self, name: str, query: FileQuery) -> FileScan:
+        """Let the peer find the data that the instance has written."""
+        return await self._call(methods.SCAN_FILES, methods.ScanArguments(name=name, query=query))
+
+    def export_files(self, name: str, include: tuple[str, ...] = ()) -> AsyncGenerator[bytes, None]:
+        """Stream the data that the instance has written."""
+        return receive_files(self.connection, methods.ExportArguments(name=name, include=include))
+
+    async def keep_container(self, name: str, epoch: int, id: str) -> None:
+        """Let the peer keep the stopped container."""
+        await self._call(methods.KEEP_CONTAINER, methods.KeepArguments(name=name, epoch=epoch, id=id))
 
     def export_outputs(self, name: str) -> AsyncGenerator[bytes, None]:
         """Stream the instance's output directory, unless it exceeds the peer's limits."""

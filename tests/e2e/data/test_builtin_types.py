@@ -56,6 +56,7 @@ def test_data_returns_after_the_resource_was_destroyed(node: NodeProcess, type_n
     assert store("unsaved") == ["first", "second", "unsaved"]
 
     run("resources", "unbind", resource, APP)
+    assert "outside its volumes" not in run("stop", resource)
     run("resources", "rm", resource, "--yes", "--delete-data")
     assert node.ok("--json", "volumes", "ls", resource).json["volumes"] == []
 

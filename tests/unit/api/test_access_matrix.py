@@ -85,6 +85,8 @@ REQUESTS: dict[str, dict[str, Any]] = {
     "POST /api/v1/moves/plan": MOVE,
     "GET /api/v1/volumes?app": {"app": "{app}"},
     "POST /api/v1/volumes/{app}/confirm": {"component": "web"},
+    "POST /api/v1/volumes/{app}": {"component": "web", "directories": ["/srv"]},
+    "GET /api/v1/saved-files?app": {"app": "{app}"},
     "POST /api/deploy": {"id": "{app}"},
     "POST /api/v1/apps": {"url": "https://example.com/new.git"},
     "POST /api/v1/apps/{app}/bindings": {"resource": "{resource}"},

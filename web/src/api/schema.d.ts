@@ -897,7 +897,7 @@ export interface paths {
         put?: never;
         /**
          * Stop an application
-         * @description Start removing the application's instances. Volumes are kept.
+         * @description Start removing the application's instances. Volumes are kept. `keep_containers` is as for a deployment.
          */
         post: operations["stopApp"];
         delete?: never;
@@ -3326,6 +3326,72 @@ export interface paths {
          */
         post: operations["replayRun"];
         delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/volumes/{app}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Turn directories into volumes
+         * @description Start deploying the current revision with a volume for each directory that is not in one.
+         *
+         *     The component stops. The volumes then get the files of its instances, its saved files and those of its image.
+         */
+        post: operations["createVolumes"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/saved-files": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List saved files
+         * @description Return the files that the removed instances of one or all applications had written outside their volumes.
+         */
+        get: operations["listSavedFiles"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/saved-files/{app}/{files_id}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Download saved files
+         * @description Return the files as a tar archive. The application has chosen their names and content.
+         */
+        get: operations["downloadSavedFiles"];
+        put?: never;
+        post?: never;
+        /**
+         * Delete saved files
+         * @description Delete an archive or a kept container before it expires.
+         */
+        delete: operations["deleteSavedFiles"];
         options?: never;
         head?: never;
         patch?: never;
@@ -5971,6 +6037,7 @@ export interface components {
              *       ],
              *       "disk_limit": "none",
              *       "task_files": false,
+             *       "written_files": false,
              *       "task_idle_timeout_s": 0,
              *       "volumes": true,
              *       "publish_ports": true,
@@ -8282,6 +8349,12 @@ export interface components {
              * @default false
              */
             orphan_volumes?: boolean;
+            /**
+             * Keep Containers
+             * @description Confirm the removal of instances whose written files are too large to save.
+             * @default false
+             */
+            keep_containers?: boolean;
             /**
              * Force
              * @description Replace components that wait for an unreachable provider. Their volumes start empty, and a singleton may run twice.
@@ -12647,6 +12720,38 @@ export interface components {
             kind: "file" | "executable" | "symlink" | "submodule";
         };
         /**
+         * FileHandling
+         * @description The handling of written files by an operation that does not simply save them.
+         *
+         *     Attributes:
+         *         discard: The application is deleted with its data.
+         *         is_final: No component remains to which a user could add a volume.
+         *         may_recreate: A stopped instance is adopted, and the provider replaces it if it cannot start.
+         *         restore: The directories whose files this change copies into volumes.
+         */
+        FileHandling: {
+            /**
+             * Discard
+             * @default false
+             */
+            discard: boolean;
+            /**
+             * Is Final
+             * @default false
+             */
+            is_final: boolean;
+            /**
+             * May Recreate
+             * @default false
+             */
+            may_recreate: boolean;
+            /**
+             * Restore
+             * @default []
+             */
+            restore: string[];
+        };
+        /**
          * FileListing
          * @description The first files of a commit that match a filter, sorted by path.
          *
@@ -14788,7 +14893,7 @@ export interface components {
          *       unreachable providers in `supersedes` when it admits the instance. With `port_discovery`, either first watches
          *       whether the instance opens a port.
          *     - `commit` is a barrier: everything new is deployed before it, and what it replaces is removed after it.
-         *     - `remove` removes an instance. With `hold`, its requests wait for the replacement.
+         *     - `remove` saves the files of an instance and removes it. With `hold`, its requests wait for the replacement.
          *     - `release` removes the app's network from a provider, along with the volumes in `volumes`.
          */
         Operation: {
@@ -14870,6 +14975,7 @@ export interface components {
             volumes: string[];
             /** Port Discovery */
             port_discovery: ("brief" | "full") | null;
+            files: components["schemas"]["FileHandling"] | null;
             /**
              * After
              * @default []
@@ -16094,6 +16200,7 @@ export interface components {
          *         disk_limit: How a task's disk limit is enforced: by the platform (`native`), by periodic calls of
          *             `DiskMeasurement` (`measured`), or not at all (`none`).
          *         task_files: It implements `TaskFiles`.
+         *         written_files: It implements `WrittenFiles`.
          *         task_idle_timeout_s: How long it keeps what tasks share after the last one, if that is slow to create again.
          *         publish_ports: It implements `HostPorts`.
          *         image_store: It implements `ImageStore`.
@@ -16134,6 +16241,11 @@ export interface components {
              * @default false
              */
             task_files: boolean;
+            /**
+             * Written Files
+             * @default false
+             */
+            written_files: boolean;
             /**
              * Task Idle Timeout S
              * @default 0
@@ -16467,6 +16579,7 @@ export interface components {
              *       ],
              *       "disk_limit": "none",
              *       "task_files": false,
+             *       "written_files": false,
              *       "task_idle_timeout_s": 0,
              *       "volumes": true,
              *       "publish_ports": true,
@@ -16833,7 +16946,7 @@ export interface components {
              * Kind
              * @enum {string}
              */
-            kind: "image" | "build-cache" | "commit" | "revision" | "deployment" | "import" | "event";
+            kind: "image" | "build-cache" | "commit" | "revision" | "deployment" | "import" | "event" | "saved-files";
             /**
              * Provider Id
              * @default
@@ -18299,6 +18412,12 @@ export interface components {
              * @default false
              */
             orphan_volumes?: boolean;
+            /**
+             * Keep Containers
+             * @description Confirm the removal of instances whose written files are too large to save.
+             * @default false
+             */
+            keep_containers?: boolean;
         };
         /**
          * RevisionChange
@@ -19090,6 +19209,80 @@ export interface components {
             message: string;
             /** Files */
             files: components["schemas"]["FileEdit"][];
+        };
+        /**
+         * SavedFiles
+         * @description The files that a removed instance had written outside its volumes.
+         *
+         *     They are in an `archive` in the store, or still in the stopped `container`. An archive is `incomplete` while it is
+         *     written. `directories` is empty if they are unknown, and `restored` lists those that were copied into a volume.
+         */
+        SavedFiles: {
+            /**
+             * Id
+             * @example 3f9c2a71d04be856
+             */
+            id: string;
+            /**
+             * App
+             * @example shop
+             */
+            app: string;
+            /**
+             * Component
+             * @example web
+             */
+            component: string;
+            /**
+             * Instance
+             * @example iarnet-shop-web-r1-0
+             */
+            instance: string;
+            /**
+             * Provider Id
+             * @example local-docker
+             */
+            provider_id: string;
+            /**
+             * Deployment Id
+             * @default
+             * @example shop.2
+             */
+            deployment_id: string;
+            /**
+             * Storage
+             * @enum {string}
+             */
+            storage: "archive" | "container" | "incomplete";
+            /** Directories */
+            directories: string[];
+            /**
+             * Restored
+             * @default []
+             */
+            restored: string[];
+            /** Size Bytes */
+            size_bytes: number;
+            /**
+             * Saved At
+             * Format: date-time
+             * @example 2026-12-24T18:00:00Z
+             */
+            saved_at: string;
+            /**
+             * Expires At
+             * Format: date-time
+             * @example 2026-12-24T18:00:00Z
+             */
+            expires_at: string;
+        };
+        /**
+         * SavedFilesList
+         * @description List of saved files, newest first.
+         */
+        SavedFilesList: {
+            /** Saved Files */
+            saved_files: components["schemas"]["SavedFiles"][];
         };
         /**
          * ScaleBody
@@ -21417,6 +21610,24 @@ export interface components {
              * @default
              */
             provider?: string;
+        };
+        /**
+         * VolumeCreation
+         * @description The directories of a component that become volumes.
+         */
+        VolumeCreation: {
+            /**
+             * Component
+             * @example web
+             */
+            component: string;
+            /**
+             * Directories
+             * @example [
+             *       "/app/uploads"
+             *     ]
+             */
+            directories: string[];
         };
         /**
          * VolumeList
@@ -23851,6 +24062,7 @@ export interface operations {
         parameters: {
             query?: {
                 keep_data?: boolean;
+                keep_containers?: boolean;
             };
             header?: never;
             path: {
@@ -24157,7 +24369,9 @@ export interface operations {
     };
     stopApp: {
         parameters: {
-            query?: never;
+            query?: {
+                keep_containers?: boolean;
+            };
             header?: {
                 /** @description A unique value, such as a UUID. For 24 hours, repeating the request with it returns the first response and has no further effect. */
                 "Idempotency-Key"?: string;
@@ -28070,6 +28284,107 @@ export interface operations {
                 content: {
                     "application/json": components["schemas"]["ReplayReport"];
                 };
+            };
+            default: components["responses"]["Problem"];
+        };
+    };
+    createVolumes: {
+        parameters: {
+            query?: never;
+            header?: {
+                /** @description A unique value, such as a UUID. For 24 hours, repeating the request with it returns the first response and has no further effect. */
+                "Idempotency-Key"?: string;
+            };
+            path: {
+                app: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["VolumeCreation"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            202: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["RunAccepted"];
+                };
+            };
+            default: components["responses"]["Problem"];
+        };
+    };
+    listSavedFiles: {
+        parameters: {
+            query?: {
+                app?: string;
+                /** @description The project to act in or to list. The header `X-IARNet-Project` has the same effect. */
+                project?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["SavedFilesList"];
+                };
+            };
+            default: components["responses"]["Problem"];
+        };
+    };
+    downloadSavedFiles: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                app: string;
+                files_id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description A tar archive. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/octet-stream": string;
+                };
+            };
+            default: components["responses"]["Problem"];
+        };
+    };
+    deleteSavedFiles: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                app: string;
+                files_id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
             };
             default: components["responses"]["Problem"];
         };

@@ -28,7 +28,7 @@ RUNTIME_STATE = {
     *("alert_silences", "edit_branches", "moves", "paused_instances", "rollouts"),
     # History and measurements.
     *("alerts", "app_availability", "app_logs", "app_usage", "backups", "build_logs", "deployments", "events"),
-    *("job_runs", "open_usage_records", "push_deliveries", "restores"),
+    *("job_runs", "open_usage_records", "push_deliveries", "restores", "saved_files", "saved_file_chunks"),
 }
 
 

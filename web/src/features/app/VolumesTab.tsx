@@ -11,6 +11,7 @@ import {
   ConfirmDialog,
   EmptyState,
   IconButton,
+  Page,
   QueryState,
   Table,
   Td,
@@ -19,13 +20,24 @@ import {
 import { formatBytes } from "@/lib/format";
 import { useT } from "./locales";
 import { refreshApp, useApp } from "./queries";
+import { SavedFilesCard } from "./SavedFiles";
 
 type Volume = Schemas["VolumeView"];
 
 const STATE_TONES = { "in-use": "success", idle: "neutral", orphaned: "warning" } as const;
 
-/** List an application's volumes, and delete those that are not in use. */
+/** List an application's volumes and saved files, and delete those that are not in use. */
 export default function VolumesTab() {
+  const app = useApp();
+  return (
+    <Page>
+      <VolumesCard />
+      <SavedFilesCard app={app.name} />
+    </Page>
+  );
+}
+
+function VolumesCard() {
   const t = useT();
   const app = useApp();
   const query = useQuery({

@@ -18,6 +18,7 @@ import {
 } from "@/components";
 import { isResource } from "@/features/app/lifecycle";
 import { appQuery } from "@/features/app/queries";
+import { KeepContainersPrompt, SavedFilesCard } from "@/features/app/SavedFiles";
 import { formatCommit } from "@/lib/format";
 import { BuildOutput } from "./BuildOutput";
 import { ComponentsCard } from "./ComponentsCard";
@@ -122,6 +123,9 @@ function DeploymentView({ deployment }: { deployment: Deployment }) {
         </dl>
       </div>
       {progress.failure && <FailureCard id={id} failure={progress.failure} />}
+      {progress.failure?.where === "keep_containers" && latest?.id === id && (
+        <KeepContainersPrompt app={app} cause={cause} />
+      )}
       {progress.status === "succeeded" && recent[0]?.id === id && cause !== "stop" && cause !== "delete" && (
         <Addresses app={app} revision={progress.revision} />
       )}
@@ -149,6 +153,7 @@ function DeploymentView({ deployment }: { deployment: Deployment }) {
         <Alert title={t("restored", { revision: previous_revision })} />
       )}
       <Notes tone="warning" title={t("leftovers")} notes={progress.rollback_leftovers} />
+      <SavedFilesCard app={app} deployment={id} />
       <TimelineCard progress={progress} plan={plan.data} />
       <BuildOutput deployment={deployment} progress={progress} />
       {plan.error && <ErrorState error={plan.error} onRetry={plan.refetch} />}

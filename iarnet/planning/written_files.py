@@ -1,0 +1,103 @@
+"""The handling of files outside volumes in a plan, and the notes about them."""
+
+import re
+import shlex
+from collections.abc import Collection, Iterable, Sequence
+from itertools import chain, count
+
+from iarnet.models.component import Component, Volume
+from iarnet.models.instance import Instance
+from iarnet.models.plan import WARNING_PREFIX, Operation
+from iarnet.models.quantity import format_size
+from iarnet.models.workflow_io import ChangeRequest
+from iarnet.models.written_files import FileHandling, SavedFiles, is_within
+
+_SUBJECT = "wrote files outside its volumes"
+
+
+def assign_file_handling(
+    operations: Sequence[Operation], request: ChangeRequest, actual: Iterable[Instance], remaining: Collection[str]
+) -> tuple[Operation, ...]:
+    """Return the operations with their `files`. `remaining` names the components that can get a volume afterward."""
+    removed = {op.instance for op in operations if op.kind == "remove"}
+    stopped = {each.name for each in actual if each.state == "exited"} - removed
+    discard = request.cause == "delete" and not request.keep_data
+    first: dict[str, str] = {}
+
+    def assign(op: Operation) -> Operation:
+        restore = request.restore_files.get(op.component, ())
+        files, after = FileHandling(), op.after
+        if op.kind == "remove":
+            files = FileHandling(discard=discard, is_final=op.component not in remaining, restore=restore)
+        elif op.kind == "release":
+            files = FileHandling(discard=discard)
+        elif op.kind == "deploy":
+            # Replicas share the volume, so the first one fills it while the others wait.
+            if restore and first.setdefault(op.component, op.id) != op.id:
+                restore, after = (), (*after, first[op.component])
+            files = FileHandling(restore=restore, may_recreate=op.instance in stopped and not op.is_skipped)
+        return op.model_copy(update={"files": None if files == FileHandling() else files, "after": after})
+
+    return tuple(map(assign, operations))
+
+
+def find_volume(volumes: Iterable[Volume], directory: str) -> Volume | None:
+    """Return the innermost volume that holds a directory, or None."""
+    return max((v for v in volumes if is_within(directory, v.path)), key=lambda v: len(v.path), default=None)
+
+
+def build_volume_overrides(component: Component, directories: Iterable[str]) -> dict[str, str]:
+    """Return the overrides that add a volume for each directory which is not in one."""
+    volumes = list(component.volumes)
+    for directory in sorted(directories):
+        if not find_volume(volumes, directory):
+            stem = "-".join(re.findall(r"[a-z0-9]+", directory.lower()))[-36:].strip("-") or "files"
+            names = chain([stem], (f"{stem}-{number}" for number in count(2)))
+            volumes.append(Volume(name=next(n for n in names if all(v.name != n for v in volumes)), path=directory))
+    return {f"{component.name}.volumes.{v.name}": v.path for v in volumes[len(component.volumes) :]}
+
+
+def describe_written_files(component: str, directories: Sequence[str], size_bytes: int) -> str:
+    """Return a sentence that names the directories. None means that they are unknown."""
+    if not directories:
+        return f"It is unknown whether {component} {_SUBJECT}."
+    return f"{component} {_SUBJECT}, in {', '.join(directories)} ({format_size(size_bytes)}B)."
+
+
+def suggest_volume(app: str, component: str, directories: Iterable[str]) -> str:
+    """Return a sentence with the command that turns the directories into volumes, or "" if none can be one."""
+    paths = [each for each in directories if each != "/"]
+    command = shlex.join(["iarnet", "volumes", "create", app, component, *paths])
+    return f"To keep them in a volume, run `{command}`." if paths else ""
+
+
+def describe_saved_files(saved: SavedFiles, *, is_final: bool, problem: str = "") -> str:
+    """Return the warning about a removed instance's files. `problem` says why they are not in an archive."""
+    until = f"until {saved.expires_at:%Y-%m-%d %H:%M} UTC"
+    kept = f"{problem.rstrip('.')}, so the stopped container is kept on {saved.provider_id} {until}."
+    command = "" if is_final else suggest_volume(saved.app, saved.component, saved.directories)
+    download = f"Download them with `iarnet volumes files download {saved.app} {saved.id}`."
+    sentences = (
+        describe_written_files(saved.component, saved.directories, saved.size_bytes),
+        kept if problem else f"They are saved {until}.",
+        "" if is_final else "New instances start without them.",
+        command,
+        download if not command or "/" in saved.directories else "",
+    )
+    return WARNING_PREFIX + " ".join(filter(None, sentences))
+
+
+def select_file_warnings(notes: Iterable[str]) -> tuple[str, ...]:
+    """Return the notes that `describe_saved_files` has made, without their prefix."""
+    return tuple(note.removeprefix(WARNING_PREFIX) for note in notes if _SUBJECT in note)
+
+
+def describe_unrestored_files(request: ChangeRequest, results: Iterable[tuple[Operation, bool]]) -> list[str]:
+    """Return the leftovers of a rollback after instances were removed to move their files into volumes."""
+    removed = {op.component for op, succeeded in results if succeeded and op.kind == "remove"}
+    return [
+        f"{name} runs without its files in {', '.join(paths)}, which are saved. "
+        + suggest_volume(request.app, name, paths)
+        for name, paths in request.restore_files.items()
+        if name in removed
+    ]

@@ -1,0 +1,108 @@
+"""The rules that tell data from the other files that a container writes. Pure.
+
+A pattern matches a path and everything below it. One without a leading slash matches at any depth, and `*` stands
+for any part of one name.
+"""
+
+import posixpath
+import re
+from collections.abc import Collection, Iterable
+
+from iarnet.models.written_files import MAX_DIRECTORIES, MAX_DIRECTORY_LENGTH, is_within
+
+NEVER_DATA = {
+    "temporary files": "/tmp /var/tmp /run /var/run /var/lock /dev /proc /sys",
+    "logs": "/var/log",
+    "generated configuration": """/etc/alternatives /etc/apk /etc/apt /etc/ca-certificates /etc/cron* /etc/default
+        /etc/fonts /etc/pki /etc/profile.d /etc/ssl/certs /etc/s6* /etc/services.d /etc/supervisor* /etc/apache2
+        /etc/httpd /etc/nginx /etc/php* /etc/kafka /etc/mysql /etc/postgresql /etc/rabbitmq""",
+    "system": """/bin /sbin /usr/bin /usr/sbin /usr/lib /usr/lib64 /usr/libexec /usr/include /usr/share/doc
+        /usr/share/man /usr/local/bin /usr/local/etc /usr/local/lib /lib/apk /lib/*-linux-* /var/lib/apt
+        /var/lib/dpkg""",
+    "caches": """/var/cache .cache __pycache__ .pytest_cache .next .nuxt .svelte-kit .vite .turbo .parcel-cache
+        bootstrap/cache storage/framework""",
+    "installed packages": """node_modules site-packages .venv .npm .yarn .pnpm-store .bun .m2 .gradle .nuget .cargo
+        .composer .bundle /go/pkg /usr/local/bundle /usr/local/cargo""",
+    "state of servers": """/var/lib/nginx /var/lib/apache2 /var/lib/php /usr/local/tomcat/work /config/caddy
+        /var/lib/neo4j/bin /var/lib/neo4j/conf /var/lib/neo4j/labs /var/lib/neo4j/lib /var/lib/neo4j/licenses
+        /var/lib/neo4j/products /var/lib/neo4j/run /var/lib/neo4j/*.txt /var/lib/neo4j/*/README.txt
+        /var/lib/neo4j/packaging_info""",
+    "state of tools": """.*_history .dbshell .mongodb .erlang.cookie .gunicorn .pm2 .java .dotnet .lesshst .viminfo
+        .wget-hsts .config/configstore .config/go .config/nextjs-nodejs .streamlit/machine_id*""",
+}
+"""These are never saved."""
+
+RARELY_DATA = {
+    "temporary files": "tmp temp .tmp *_temp *.tmp *.swp",
+    "logs": "log logs *.log *.log.* nohup.out",
+    "caches": "cache caches *.cache *.pyc staticfiles celerybeat-schedule*",
+    "state of processes": "*.pid *.sock *.lock",
+}
+"""These are saved only in a directory that has data, where they may be uploads or a database's write-ahead log."""
+
+_DATA_DIRECTORY = re.compile(r"(?i)uploads?|media|attachments|storage|data|files")
+_GENERATED_NAME = re.compile(r"\d[\d_-]*|[0-9a-f-]{8,}")
+_MAX_SIBLINGS = 4
+_SHARED_DIRECTORIES = ("/etc", "/opt", "/usr", "/usr/local", "/usr/share", "/var", "/var/lib")
+
+
+def _compile(rules: dict[str, str]) -> re.Pattern[str]:
+    patterns = (
+        ("^" if each.startswith("/") else "/") + re.escape(each).replace(r"\*", "[^/]*")
+        for each in " ".join(rules.values()).split()
+    )
+    return re.compile(rf"(?:{'|'.join(patterns)})(?:/|\Z)")
+
+
+_NEVER, _RARELY = _compile(NEVER_DATA), _compile(RARELY_DATA)
+
+
+def is_ignored(path: str, include: Collection[str] = ()) -> bool:
+    """Return whether nothing at or below a path is saved. No rule applies to the directories in `include`."""
+    return bool(_NEVER.search(path)) and not any(is_within(path, each) or is_within(each, path) for each in include)
+
+
+def is_data(path: str, include: Collection[str] = ()) -> bool:
+    """Return whether a written file is a reason to save its directory."""
+    # Entrypoints rewrite files such as /etc/passwd, whereas a program's state has a directory of its own.
+    is_noise = _NEVER.search(path) or _RARELY.search(path) or posixpath.dirname(path) == "/etc"
+    return not is_noise or any(is_within(path, each) for each in include)
+
+
+def is_covered(path: str, directories: Collection[str]) -> bool:
+    """Return whether a path belongs to one of the directories. The root stands only for the files directly in it."""
+    return any(is_within(path, each) if each != "/" else posixpath.dirname(path) == "/" for each in directories)
+
+
+def select_directories(files: Iterable[str]) -> tuple[str, ...]:
+    """Return the directories that should be volumes, so that they hold these files and later ones of their kind."""
+    found = {_select_directory(parent) for parent in {posixpath.dirname(file) for file in files}}
+    for depth in range(max((each.count("/") for each in found), default=0), 1, -1):
+        siblings: dict[str, set[str]] = {}
+        for each in (each for each in found if each.count("/") == depth):
+            siblings.setdefault(posixpath.dirname(each), set()).add(each)
+        is_crowded = len(found) > MAX_DIRECTORIES
+        for parent, children in siblings.items():
+            if is_crowded or (len(children) > _MAX_SIBLINGS and parent not in _SHARED_DIRECTORIES):
+                found -= children
+                found.add(parent)
+    return tuple(sorted(each for each in found if found.isdisjoint(list_ancestors(each))))[:MAX_DIRECTORIES]
+
+
+def list_ancestors(path: str) -> list[str]:
+    """Return the directories above an absolute path, without the root, outermost first."""
+    names = path.split("/")
+    return ["/".join(names[:end]) for end in range(2, len(names))]
+
+
+def _select_directory(parent: str) -> str:
+    """Cut a path such as `/app/uploads/2026/12` where its names begin to vary."""
+    path = ""
+    for name in parent.split("/")[1:]:
+        is_usable = name.isprintable() and "\ufffd" not in name and len(f"{path}/{name}") <= MAX_DIRECTORY_LENGTH
+        if not is_usable or (path and _GENERATED_NAME.fullmatch(name)):
+            break
+        path += f"/{name}"
+        if _DATA_DIRECTORY.fullmatch(name):
+            break
+    return path or "/"
