@@ -155,7 +155,9 @@ class RestoreActivities:
     async def finish_restore(self, finish: FinishInput) -> RestoreResult:
         """Record the result of a restore."""
         restore = await finish_restore(self._store, finish.id, finish.failure, self._clock())
-        return RestoreResult(id=restore.id, previous_backup_id=restore.previous_backup_id, failure=restore.failure)
+        return RestoreResult(
+            id=restore.id, previous_backup_id=restore.previous_backup_id, notes=restore.notes, failure=restore.failure
+        )
 
     async def _enter(self, id: str, step: RestoreStep) -> Restore:
         return await self._store.backups.update_restore(id, lambda stored: stored.model_copy(update={"step": step}))

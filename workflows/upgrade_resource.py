@@ -11,7 +11,7 @@ from iarnet.models.backup import BackupRequest, RestoreRequest
 from iarnet.models.change_lock import change_workflow_id
 from iarnet.models.deployment import Deployment, DeploymentFailure, DeploymentProgress, DeploymentStatus
 from iarnet.models.managed_resource import ManagedResource
-from iarnet.models.plan import Plan
+from iarnet.models.plan import WARNING_PREFIX, Plan
 from iarnet.models.resource_changes import DeployResourceRequest, ResourceDeployment, ResourceResult
 from workflows.backup_app import BackupApp
 from workflows.change.data_steps import DataSteps, capture_failure
@@ -62,7 +62,7 @@ class UpgradeResource:
             raise
         await shield_from_cancel(self._save_settings(plan.resource))
         note = f"Backup {backup_id} has the data from before the upgrade."
-        return ResourceResult(resource=self._name, notes=(*result.notes, note))
+        return ResourceResult(resource=self._name, notes=(*result.notes, *self._change.warnings, note))
 
     @workflow.query
     def progress(self) -> DeploymentProgress:
@@ -122,6 +122,7 @@ class _UpgradeSaga(ChangeSaga):
         self._restore_request = RestoreRequest(app=plan.resource.name, backup_id=backup_id)
         self._can_restore = True  # a run records one restore
         self.restore = RestoreBackup(self._restore_request)
+        self.warnings: list[str] = []
         self.has_earlier_data = not self._is_resumed
 
     async def _apply(self, deployment: Deployment) -> None:
@@ -165,7 +166,8 @@ class _UpgradeSaga(ChangeSaga):
     async def _restore(self) -> None:
         self._can_restore = False
         try:
-            await self.restore.run(self._restore_request)
+            restored = await self.restore.run(self._restore_request)
+            self.warnings = [WARNING_PREFIX + note for note in restored.notes]
         finally:
             # The restore has released the hold on the health watch, which belongs to the whole run.
             await shield_from_cancel(self._acquire_hold())

@@ -273,6 +273,7 @@ class RestoreResult(Value):
 
     id: BackupId
     previous_backup_id: BackupId | None = None
+    notes: tuple[str, ...] = ()
     failure: DeploymentFailure | None = None
 
 

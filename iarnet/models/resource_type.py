@@ -119,7 +119,8 @@ class BackupCommands(Value):
     Attributes:
         dump: Writes all data to stdout while the server runs.
         restore: Replaces all data of a running, healthy server with a dump from stdin. The server keeps its own
-            password. After a failure, the data may be incomplete.
+            password. After a failure, the data may be incomplete. With `IARNET_RESTORE_SETTINGS`, it also writes
+            the configuration files in the dump. Its last lines that start with `warning: ` are shown to the user.
         paths: The directories whose data the dump holds. Volumes that a component mounts elsewhere are copied too.
             By default, the dump stands for all volumes.
     """

@@ -90,7 +90,7 @@ def _component(files: RepoFiles, name: str, node: YamlNode) -> DeclaredComponent
         declared.evidence += [FieldEvidence(f"env.{each.name}", "", node.path, node.line) for each in env]
     _add_publish(declared, spec)
     _add_shutdown_times(declared, spec)
-    _add_bandwidth(declared, spec)
+    _add_container_limits(declared, spec)
     return declared
 
 
@@ -151,14 +151,13 @@ def _add_shutdown_times(declared: DeclaredComponent, spec: dict[str, YamlNode]) 
         declared.evidence.append(FieldEvidence(key, node.text(key), node.path, node.line))
 
 
-def _add_bandwidth(declared: DeclaredComponent, spec: dict[str, YamlNode]) -> None:
-    node = spec["resources"].mapping("resources").get("bandwidth") if "resources" in spec else None
-    if node is None:
-        return
-    options: ContainerOptions = declared.facts.get("container", ContainerOptions())
-    limit = parse_bandwidth_bps(node.text("bandwidth"), node.where)
-    declared.facts["container"] = options.model_copy(update={"bandwidth_bps": limit})
-    declared.evidence.append(FieldEvidence("bandwidth", node.text("bandwidth"), node.path, node.line))
+def _add_container_limits(declared: DeclaredComponent, spec: dict[str, YamlNode]) -> None:
+    resources = spec["resources"].mapping("resources") if "resources" in spec else {}
+    for key, (field, parse) in _CONTAINER_LIMITS.items():
+        if (node := resources.get(key)) is not None:
+            options: ContainerOptions = declared.facts.get("container", ContainerOptions())
+            declared.facts["container"] = options.model_copy(update={field: parse(node.text(key), node.where)})
+            declared.evidence.append(FieldEvidence(key, node.text(key), node.path, node.line))
 
 
 def _add_rollout(declared: DeclaredComponent, shared: YamlNode | None, own: YamlNode | None) -> None:
@@ -400,8 +399,8 @@ def _duration(node: YamlNode) -> float:
 
 
 def _resources(node: YamlNode) -> Resources:
-    spec = _strict_mapping(node, ("cpu", "memory", "storage", "gpu", "bandwidth"), "resources")
-    spec = {key: value for key, value in spec.items() if key != "bandwidth"}  # see `_add_bandwidth`
+    spec = _strict_mapping(node, ("cpu", "memory", "storage", "gpu", *_CONTAINER_LIMITS), "resources")
+    spec = {key: value for key, value in spec.items() if key not in _CONTAINER_LIMITS}
     read = {"cpu": ("cpu_millis", parse_cpu_millis), "gpu": ("gpu_millis", parse_cpu_millis)}
     read |= {"memory": ("memory_bytes", parse_memory_bytes), "storage": ("storage_bytes", parse_memory_bytes)}
     return Resources(**{read[key][0]: read[key][1](value.text(key), value.where) for key, value in spec.items()})
@@ -476,6 +475,10 @@ _FIELDS: dict[str, tuple[str, Callable[[YamlNode], Any]]] = {
     "user": ("user", lambda node: node.text("user")),
     "capabilities": ("capabilities", compose.parse_linux_capabilities),
     "working_dir": ("working_dir", lambda node: node.text("working_dir")),
+}
+_CONTAINER_LIMITS: dict[str, tuple[str, Callable[[str, str], int]]] = {
+    "bandwidth": ("bandwidth_bps", parse_bandwidth_bps),
+    "shared_memory": ("shm_bytes", parse_memory_bytes),
 }
 _SHUTDOWN_KEYS = ("drain_timeout", "stop_grace_period")
 COMPONENT_KEYS = (*_FIELDS, *_SHUTDOWN_KEYS, "build", "dockerfile", "publish", "needs", "rollout")

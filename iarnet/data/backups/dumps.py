@@ -7,6 +7,7 @@ from contextlib import closing
 
 from iarnet.errors import BackupError
 from iarnet.models.instance import InstanceSpec
+from iarnet.models.plan import WARNING_PREFIX
 from iarnet.providers.base import Exec, ExecSession
 
 # An engine may drop the unread output of a process that has exited, and still report success. So the command is
@@ -41,8 +42,13 @@ async def stream_dump(runner: Exec, spec: InstanceSpec, command: Sequence[str]) 
         raise _build_error(f"The dump of {spec.component} failed.", spec, hint, errors)
 
 
-async def load_dump(runner: Exec, spec: InstanceSpec, command: Sequence[str], data: AsyncIterable[bytes]) -> None:
+async def load_dump(
+    runner: Exec, spec: InstanceSpec, command: Sequence[str], data: AsyncIterable[bytes]
+) -> list[str]:
     """Run a command with `data` as its stdin. An error of `data` is raised, and the command sees a truncated input.
+
+    Returns:
+        The warnings at the end of its output.
 
     Raises:
         BackupError: The command failed, or exited before it had read everything.
@@ -63,6 +69,8 @@ async def load_dump(runner: Exec, spec: InstanceSpec, command: Sequence[str], da
         if not is_delivered or await session.exit_code() != 0:
             hint = "Check that the server's version and settings match those at the time of the backup."
             raise _build_error("The server rejected the dump.", spec, hint, tail)
+    lines = tail.decode(errors="replace").splitlines()
+    return [line.removeprefix(WARNING_PREFIX) for line in lines if line.startswith(WARNING_PREFIX)]
 
 
 async def _write_all(session: ExecSession, data: AsyncIterable[bytes]) -> bool:

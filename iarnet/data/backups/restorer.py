@@ -28,7 +28,7 @@ from iarnet.models.backup import (
 )
 from iarnet.models.backup_target import NO_TARGET
 from iarnet.models.change_lock import change_workflow_id
-from iarnet.models.component import HealthCheck
+from iarnet.models.component import EnvVar, HealthCheck
 from iarnet.models.instance import InstanceSpec
 from iarnet.models.resource_type import PASSWORD_SECRET
 from iarnet.models.volume import VolumeRecord
@@ -185,6 +185,7 @@ class Restorer:
 
     async def add_note(self, restore: Restore, note: str) -> None:
         """Add a warning to a restore, unless it has it."""
+        note = self.secrets.redact(note)
         await self.store.backups.update_restore(
             restore.id, lambda r: r.model_copy(update={"notes": tuple(dict.fromkeys((*r.notes, note)))})
         )
@@ -267,31 +268,50 @@ class Restorer:
         paths: Mapping[str, str],
         repository: ResticRepository,
         parts: Sequence[BackupPart],
+        *,
+        with_settings: bool = True,
     ) -> None:
-        """Start a copy of the instance, load the dump if there is one, check its health, and remove it."""
+        """Start a copy of the instance, load the dump if there is one, check its health, and remove it.
+
+        If the server does not start with the settings in the dump, the dump is loaded again without them.
+        """
         provider, component = self.providers.get(holder.instance.provider_id), restore.scratch_component
         keys = [derive_scratch_key(component, key) for key in holder.keys]
         # As a helper, it is neither healed nor taken for an orphan, and is removed after a crash.
         helper = _build_helper(restore, provider.info.id, keys).model_copy(update={"purpose": "scratch"})
         epoch, filled = (await self.store.apps.get(restore.app)).epoch, [part.volume for part in parts]
         spec = build_scratch_spec(holder.spec, paths, filled, name=helper.name, component=component, epoch=epoch)
+        dump, is_loaded = next((part for part in parts if not part.volume), None), False
+        if with_settings:
+            flag = EnvVar(name="IARNET_RESTORE_SETTINGS" if dump else "IARNET_RESTORE_FILES", value="1")
+            spec = spec.model_copy(update={"env": (*spec.env, flag)})
         await self.store.volume_helpers.record(helper)
         try:
             await self.firewall.prepare_start(provider, holder.spec)
             await provider.wait_ready(spec, "healthy", await provider.deploy(spec))
             fault_injection.crash_if_fault_armed("backup.scratch-started")
-            if holder.commands and (dump := next((part for part in parts if not part.volume), None)):
+            if holder.commands and dump:
                 await _wait_for_port(provider, spec)
                 async with aclosing(repository.read(dump.stream)) as data:
-                    await load_dump(require_exec(provider), spec, holder.commands.restore, data)
+                    warnings = await load_dump(require_exec(provider), spec, holder.commands.restore, data)
+                for warning in warnings:
+                    await self.add_note(restore, warning)
                 # The second start shows that the volumes hold the data.
                 await _stop_cleanly(provider, spec)
+                is_loaded = True
                 await provider.wait_ready(spec, "healthy", await provider.restart(spec.name))
             elif holder.rotate and _has_other_secrets(holder, parts):
                 await self._set_password(provider, spec, holder.rotate)
             await _stop_cleanly(provider, spec)
         except InstanceFailed as error:
             await self.attach_logs(error, provider, spec)
+            if is_loaded and with_settings:
+                await self._prepare_scratch(restore, holder)
+                await self._extract(restore, holder, repository, [part for part in parts if part.volume])
+                await self._run_scratch_instance(restore, holder, paths, repository, parts, with_settings=False)
+                note = f"{holder.spec.component} gets default settings, because it does not start with the backup's:"
+                await self.add_note(restore, " ".join((note, error.message, *error.log[-3:])))
+                return
             raise BackupError(
                 f"A scratch instance of {holder.spec.component} did not become healthy: {error.message}",
                 where=restore.app,

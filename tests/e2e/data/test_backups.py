@@ -287,10 +287,18 @@ def test_postgres_is_restored_on_kubernetes(kube: KubernetesCluster, tmp_path: P
     for image in ("postgres:15", HELPER_IMAGE):
         kube.push_image(image)
     with run_cluster_node(tmp_path / "node", kube) as node:
-        node.ok("resources", "create", "postgres", "register", "--set", "version=15")
+        settings = ("--set", "parameters=max_connections=50", "--set", "shared_memory=96Mi")
+        node.ok("resources", "create", "postgres", "register", "--set", "version=15", *settings)
         query(node, "register", "CREATE TABLE rows AS SELECT generate_series(1, 1000) AS n")
         backup = back_up(node, "register")
         query(node, "register", "DROP TABLE rows")
         node.ok("backups", "restore", backup, "--yes")
         assert query(node, "register", "SELECT count(*) FROM rows") == "1000"
         until(lambda: len(list_objects(kube, node, "register", "pvc")) == 1, "the scratch volume is gone", 120)
+
+        node.ok("stop", "register")
+        stopped = back_up(node, "register")
+        node.ok("volumes", "rm", "register/server/data", "--force", "--yes")
+        node.ok("backups", "restore", stopped, "--yes")
+        assert query(node, "register", "SELECT count(*), current_setting('max_connections') FROM rows") == "1000|50"
+        assert str(96 << 10) in run_script(node, "register", "df -k /dev/shm", "server").split()

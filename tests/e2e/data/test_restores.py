@@ -3,10 +3,13 @@
 from collections.abc import Iterator
 from contextlib import closing, suppress
 from pathlib import Path
+from typing import Any
 
 import docker
 import pytest
 
+from iarnet.data.resource_types.catalog import load_builtin_types
+from iarnet.models.rollout import ACTIVE_STATUSES
 from tests.e2e.data.test_backups import (
     back_up,
     deploy_notes,
@@ -17,6 +20,7 @@ from tests.e2e.data.test_backups import (
     run_script,
 )
 from tests.support.data.backups import damage_largest_pack, mount_small_disk, require_restic
+from tests.support.data.resource_client.image import require_server_image
 from tests.support.node.harness import NodeProcess, run_node, until
 from tests.support.node.repository import repository
 
@@ -36,6 +40,19 @@ services:
     expose: ["6001"]
     volumes: ["data:/data:ro", "own:/own"]
 volumes: {data: {}, own: {}}
+"""
+# Both revisions of a rollout can write to a directory of the repository.
+CANARY = """
+services:
+  web:
+    image: busybox:stable
+    command:
+      - sh
+      - -c
+      - cd /uploads; echo start-$$SIDE >> log; trap 'echo stop-$$SIDE >> log' TERM; httpd -f -p 8080 & wait
+    environment: {SIDE: old}
+    ports: ["8080"]
+    volumes: ["./uploads:/uploads"]
 """
 
 
@@ -182,3 +199,78 @@ def test_stopped_and_deleted_applications_are_backed_up(running: NodeProcess, re
     deploy_notes(running, repositories, "memo-copy", "database")
     running.ok("backups", "restore", kept, "--as", "memo-copy", "--yes")
     assert run_script(running, "memo-copy", "cat /data/note") == "kept"
+
+
+def test_settings_of_postgresql_travel_with_its_backup(running: NodeProcess) -> None:
+    def read_settings(name: str) -> list[str]:
+        names = ("max_connections", "shared_preload_libraries", "work_mem", "lock_timeout", "jit", "archive_mode")
+        columns = ", ".join(f"current_setting('{each}')" for each in names)
+        return query(running, name, f"SELECT {columns} FROM pg_hba_file_rules WHERE user_name = '{{guest}}'").split(
+            "|"
+        )
+
+    expected = ["300", "pg_stat_statements", "9MB", "7s", "off", "off"]
+    settings = ("--set", "parameters=lock_timeout=7s jit=off", "--set", "shared_memory=96Mi")
+    running.ok("resources", "create", "postgres", "tuned", "--set", "version=15", *settings)
+    for setting in ("max_connections=300", "shared_preload_libraries=pg_stat_statements", "archive_mode=on"):
+        query(running, "tuned", f"ALTER SYSTEM SET {setting}")
+    edit = """cd $PGDATA; mkdir conf.d; echo work_mem=9MB > conf.d/own.conf
+        echo "include_dir '$PGDATA/conf.d'" >> postgresql.conf; echo 'host all guest all reject' >> pg_hba.conf"""
+    run_script(running, "tuned", edit, "server")
+    # A backup of version 12 may have this parameter, which version 13 has removed.
+    run_script(running, "tuned", "echo wal_keep_segments=8 >> $PGDATA/postgresql.auto.conf", "server")
+    backup = back_up(running, "tuned")
+    assert "wal_keep_segments was not restored" in running.ok("backups", "restore", backup, "--yes").err
+    assert read_settings("tuned") == expected
+
+    running.ok("backups", "restore", backup, "--as", "tuned-copy")
+    assert read_settings("tuned-copy") == expected
+    assert str(96 << 10) in run_script(running, "tuned-copy", "df -k /dev/shm", "server").split()
+
+    query(running, "tuned", "ALTER SYSTEM SET archive_mode=on")
+    upgraded = running.ok("resources", "update", "tuned", "--set", "version=16")
+    assert "archive_mode was not restored" in upgraded.out + upgraded.err
+    assert read_settings("tuned") == expected
+
+    # The kept volume of a deleted resource does not say which version it is of.
+    running.ok("resources", "rm", "tuned-copy", "--yes")
+    refused = running.cli("backups", "restore", back_up(running, "tuned-copy"), "--as", "tuned", "--yes")
+    assert "another major version" in " ".join(refused.err.split()), refused.err
+
+
+def test_settings_with_which_a_server_does_not_start_are_left_out(running: NodeProcess) -> None:
+    running.ok("resources", "create", "postgres", "mistuned")
+    query(running, "mistuned", "CREATE TABLE rows AS SELECT 1")
+    query(running, "mistuned", "ALTER SYSTEM SET shared_preload_libraries = missing_library")
+    (note,) = running.ok("--json", "backups", "restore", back_up(running, "mistuned"), "--yes").json["notes"]
+    assert ("default settings" in note, "missing_library" in note) == (True, True), note
+    assert query(running, "mistuned", "TABLE rows") == "1"
+
+
+def test_restore_during_a_rollout_stops_both_revisions(running: NodeProcess, repositories: Path) -> None:
+    def read_rollout() -> dict[str, Any]:
+        return dict(running.ok("--json", "rollout", "status", "duet").json)
+
+    files = {"compose.yaml": CANARY, "uploads/index.html": "hello"}
+    running.ok("deploy", repository(repositories / "duet", **files).url, "--name", "duet")
+    run_script(running, "duet", "rm /uploads/log", "web")
+    backup = back_up(running, "duet")
+    running.ok("deploy", "duet", "--set", "web.env.SIDE=new", "--set", "web.rollout.strategy=blue-green")
+    assert (before := read_rollout()["status"]) in ACTIVE_STATUSES
+
+    safety = running.ok("--json", "backups", "restore", backup, "--yes").json["previous_backup_id"]
+    assert run_script(running, "duet", "sort /uploads/log", "web").split() == ["start-new", "start-old"]
+    running.ok("backups", "restore", safety, "--yes")
+    assert run_script(running, "duet", "grep stop /uploads/log | sort", "web").split() == ["stop-new", "stop-old"]
+    assert read_rollout()["status"] == before
+
+
+@pytest.mark.parametrize("kind", ["mysql", "mariadb"])
+def test_files_of_a_stopped_server_get_the_new_password(running: NodeProcess, kind: str) -> None:
+    require_server_image(load_builtin_types()[kind])
+    client = "MYSQL_PWD=$MYSQL_PASSWORD $(command -v mariadb || command -v mysql) -h 127.0.0.1 -u app app -Ne"
+    running.ok("resources", "create", kind, kind)
+    run_script(running, kind, f"{client} 'CREATE TABLE notes AS SELECT 7 AS n'", "server")
+    running.ok("stop", kind)
+    running.ok("backups", "restore", back_up(running, kind), "--as", f"{kind}-copy")
+    assert run_script(running, f"{kind}-copy", f"{client} 'SELECT n FROM notes'", "server") == "7"

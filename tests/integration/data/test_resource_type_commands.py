@@ -1,6 +1,7 @@
 """The dump, restore and rotation commands of the built-in resource types, in their images and without a node."""
 
 import asyncio
+import json
 import subprocess
 import uuid
 from collections.abc import Iterator
@@ -163,6 +164,23 @@ def test_postgres_dump_has_every_database_and_role(server: Server) -> None:
     assert query("postgres", "TABLE extra") == query("template1", "TABLE extra") == "1\n"
     assert query("app", "SELECT rolpassword FROM pg_authid WHERE rolname = 'clerk'") == password
     assert query("app", "SELECT count(*) FROM pg_database WHERE datname = 'later'") == "0\n"
+
+
+@pytest.mark.parametrize("server", ["mysql"], indirect=True)
+def test_mysql_dump_has_the_persisted_variables(server: Server) -> None:
+    backup, file = server.type.backup, "/var/lib/mysql/mysqld-auto.cnf"
+    assert backup is not None
+    # The user of a resource may not run SET PERSIST, so the test writes its file.
+    variable = {"Value": "77", "Metadata": {"Host": "", "User": "root", "Timestamp": 1798584330217195}}
+    content = json.dumps({"Version": 2, "mysql_dynamic_parse_early_variables": {"max_connections": variable}})
+    server.execute(("tee", file), content.encode())
+    dump = server.execute(backup.dump).stdout
+    server.execute(("rm", file))
+    server.execute(("env", "IARNET_RESTORE_SETTINGS=1", *backup.restore), dump)
+    assert server.execute(("cat", file)).stdout.decode() == content
+    server.start(FIRST_PASSWORD)
+    query = ("mysql", "-h127.0.0.1", "-uapp", f"-p{FIRST_PASSWORD}", "-Ne", "SELECT @@max_connections")
+    assert server.execute(query).stdout == b"77\n"
 
 
 @pytest.mark.parametrize("server", ["rabbitmq"], indirect=True)

@@ -13,6 +13,15 @@ settings:
     pattern: "(?!(mysql|sys)$)[a-z_][a-z0-9_]{0,62}"
     immutable: true
 component:
+  # Restored files have an earlier password, without which no client can set the current one.
+  command:
+    - sh
+    - -ec
+    - >-
+      if [ -n "$IARNET_RESTORE_FILES" ];
+      then echo "ALTER USER '$MYSQL_USER'@'%' IDENTIFIED BY '$MYSQL_PASSWORD';" > /tmp/password.sql;
+      set -- --init-file=/tmp/password.sql; fi;
+      exec docker-entrypoint.sh --port=3306 "$@"
   env:
     MYSQL_USER: "{{user}}"
     MYSQL_DATABASE: "{{database}}"
@@ -43,6 +52,8 @@ backup:
       sql() { "$client" --host=127.0.0.1 --user="$account" --batch --skip-column-names --max-allowed-packet=1G "$@"; }
       databases="FROM information_schema.schemata
         WHERE schema_name NOT IN ('information_schema', 'mysql', 'performance_schema', 'sys')"
+      # MySQL keeps the variables of SET PERSIST in this file.
+      persisted="$(sql --raw --execute='SELECT @@datadir' < /dev/null)/mysqld-auto.cnf"
       eval "$1"
     - sh
     - |
@@ -52,6 +63,8 @@ backup:
       IFS='
       '
       echo '-- SQL dump of all databases'
+      settings=$([ ! -f "$persisted" ] || base64 < "$persisted")
+      echo "-- settings $(printf %s "$settings" | tr -d '\n')"
       "$(command -v mariadb-dump || command -v mysqldump)" --host=127.0.0.1 --user="$account" --single-transaction \
         --no-tablespaces --routines --events --hex-blob --max-allowed-packet=1G --databases -- $names
       # The client does not notice a truncated script, so the restore looks for the output of this line.
@@ -66,11 +79,16 @@ backup:
         echo 'The input is not a MySQL or MariaDB dump.' >&2
         exit 1
       fi
+      read -r _ label settings
       drops=$(sql --raw --execute="SELECT CONCAT('DROP DATABASE \`', REPLACE(schema_name, '\`', '\`\`'), '\`;')
         $databases" < /dev/null)
       printf '%s\n' "$drops" | sql
       output=$(sql --binary-mode)
       if [ "$output" != complete ]; then echo 'The dump is incomplete.' >&2; exit 1; fi
+      if [ -n "$IARNET_RESTORE_SETTINGS" ] && [ "$label" = settings ] && [ -n "$settings" ]; then
+        (umask 027 && printf %s "$settings" | base64 -d > "$persisted")
+        chown "$(stat -c %u:%g "${persisted%/*}")" "$persisted"
+      fi
 rotate:
   - sh
   - -ec

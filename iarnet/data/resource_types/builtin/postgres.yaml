@@ -16,8 +16,28 @@ settings:
     default: app
     pattern: "[a-z_][a-z0-9_]{0,62}"
     immutable: true
+  parameters:
+    description: Server parameters, separated by spaces, such as max_connections=200 work_mem=16MB.
+    default: ""
+    # Bindings, the health check and backups depend on the excluded ones.
+    pattern: '((?!(port|listen_addresses|unix_socket_directories|data_directory)=)[a-z][a-z0-9_.]*=\S*( +|$))*'
+  shared_memory:
+    type: size
+    description: The size of /dev/shm, which parallel queries and index builds use. It counts toward the memory limit.
+    default: 64Mi
 component:
+  command:
+    - sh
+    - -fc
+    - >-
+      if [ -n "$IARNET_RESTORE_FILES" ] && [ ! -s "$PGDATA/PG_VERSION" ];
+      then echo "The backup has no database in $PGDATA. It may be of another major version." >&2; exit 1; fi;
+      for parameter in $POSTGRES_PARAMETERS; do set -- "$@" -c "$parameter"; done;
+      exec docker-entrypoint.sh postgres "$@"
+  resources:
+    shared_memory: "{{shared_memory}}"
   env:
+    POSTGRES_PARAMETERS: "{{parameters}}"
     # A new major version starts empty, next to the files of the old one.
     PGDATA: "/var/lib/postgresql/data/{{version}}"
     POSTGRES_USER: "{{user}}"
@@ -40,6 +60,15 @@ backup:
     - -ec
     - |
       export PGUSER="${POSTGRES_USER:-postgres}" PGPASSWORD="$POSTGRES_PASSWORD"
+      # pg_dumpall omits the configuration files. As comments, they leave the dump a valid script.
+      directory=$(psql --no-psqlrc --no-password -At --dbname=template1 --command='SHOW data_directory')
+      cd "$directory"
+      echo "-- directory $directory"
+      find . -maxdepth 3 -path ./base -prune -o -type f -print | grep -E '\.(conf|crt|crl|key|pem)$' |
+        while read -r file; do
+          content=$(base64 < "$file")
+          printf '%s\n' "-- file :$(printf %s "$content" | tr -d '\n') $file"
+        done
       pg_dumpall --no-password
       # psql does not notice a truncated script, so the restore looks for the effect of this line.
       echo 'SET iarnet.complete = on;'
@@ -49,7 +78,15 @@ backup:
     - |
       export PGUSER="${POSTGRES_USER:-postgres}" PGPASSWORD="$POSTGRES_PASSWORD"
       sql() { psql --no-psqlrc --no-password --quiet --output=/dev/null --set=ON_ERROR_STOP=1 "$@"; }
-      if ! { read -r line && read -r line && [ "$line" = '-- PostgreSQL database cluster dump' ]; }; then
+      files=
+      while read -r line; do
+        case "$line" in
+          '-- directory '*) origin=${line#-- directory } ;;
+          '-- file :'*) files=$(printf '%s\n' "$files" "${line#-- file }") ;;
+          *) break ;;
+        esac
+      done
+      if ! { read -r line && [ "$line" = '-- PostgreSQL database cluster dump' ]; }; then
         echo 'The input is not a PostgreSQL dump.' >&2
         exit 1
       fi
@@ -70,6 +107,31 @@ backup:
       LC_ALL=C sed -e '/^\\connect /,$b' -e "/^CREATE ROLE \"*$PGUSER\"*;/d" -e "/^ALTER ROLE \"*$PGUSER\"* WITH /d" |
         sql --dbname=postgres --file=- --command='SHOW iarnet.complete'
       sql --dbname="${POSTGRES_DB:-$PGUSER}" --command='SELECT 1'
+      [ -n "$IARNET_RESTORE_SETTINGS" ] || exit 0
+      query() { psql --no-psqlrc --no-password -At --field-separator=' ' --dbname=postgres --command="$1"; }
+      directory=$(query 'SHOW data_directory')
+      cd "$directory"
+      umask 077
+      printf '%s\n' "$files" | while read -r content file; do
+        [ -n "$file" ] || continue
+        mkdir -p "${file%/*}"
+        # The directory of a resource changes with its major version.
+        printf %s "${content#:}" | base64 -d | LC_ALL=C sed "s|$origin\([/']\)|$directory\1|g" > "$file"
+        top=${file#./}
+        chown -R "$(stat -c %u:%g .)" "./${top%%/*}"
+      done
+      # The restored cluster is a new one, whose WAL files have the same names as those in the archive.
+      dropped=$(query "SELECT sourceline, name, sourcefile FROM pg_file_settings
+        WHERE starts_with(sourcefile, current_setting('data_directory'))
+          AND (error = 'unrecognized configuration parameter' OR (name = 'archive_mode' AND setting <> 'off'))")
+      printf '%s\n' "$dropped" | while read -r number name file; do
+        [ -n "$file" ] || continue
+        sed -i "${number}s/^/# /" "$file"
+        chown "$(stat -c %u:%g .)" "$file"
+        reason='this version does not have it'
+        [ "$name" != archive_mode ] || reason='a restored server needs a new WAL archive'
+        echo "warning: The parameter $name was not restored, because $reason."
+      done
 rotate:
   - sh
   - -ec
