@@ -9,6 +9,7 @@ from activities.instance_locks import InstanceLocks
 from iarnet.apps.recreation.recreator import needs_recreation
 from iarnet.data.backups.bound_resources import describe_kept_resources
 from iarnet.data.backups.inventory import load_data_instances
+from iarnet.data.backups.newer_jobs import list_newer_jobs
 from iarnet.data.backups.plans import build_backup, check_restore
 from iarnet.data.backups.records import finish_restore
 from iarnet.data.backups.restore_plan import match_parts, plan_safety_backup, plan_start, require_same_data_directory
@@ -57,13 +58,15 @@ class RestoreActivities:
         is_missing = may_start and await needs_recreation(self._store, backup, request.app)
         in_place = may_start and not is_missing
         deployment = await plan_start(self._store, self._catalog, backup, request) if in_place else None
+        kept = await describe_kept_resources(self._store, backup, request) if in_place else ()
+        newer = await list_newer_jobs(self._store, backup) if in_place and backup.app == request.app else []
         restore = Restore(
             id=derive_record_id(run_id),
             backup_id=request.backup_id,
             app=request.app,
             verify_only=request.verify_only,
             starts_app=is_missing or deployment is not None,
-            notes=await describe_kept_resources(self._store, backup, request) if in_place else (),
+            notes=(*kept, *(each.note for each in newer)),
             safety_backup=request.safety_backup,
             allow_damaged=request.allow_damaged,
             step="deploying" if is_missing or deployment else "verifying",
@@ -78,6 +81,8 @@ class RestoreActivities:
             deployment=deployment,
             components=tuple(sorted({part.component for part in request.select_parts(backup).values()})),
             is_stopped=not await self._store.instances.list(app=request.app),
+            skipped_jobs=next((each.names for each in newer if each.app == request.app), ()),
+            schema_hint=" ".join(each.note for each in newer),
         )
 
     @activity.defn

@@ -89,7 +89,8 @@ class RestoreBackup:
     async def _restore_and_start(self, plan: RestorePlan) -> DeploymentFailure | None:
         def explain(failure: DeploymentFailure) -> DeploymentFailure:
             if saga.is_restored:
-                return self._describe_failed_start(failure)
+                hint = plan.schema_hint or failure.hint
+                return self._describe_failed_start(failure.model_copy(update={"hint": hint}))
             return self._failure or self._add_unchanged(failure)
 
         self._deployment = saga = RestoreSaga(plan, partial(self._restore, plan.id), explain)

@@ -380,7 +380,8 @@ class RestorePlan(Value):
     """A recorded restore, and the deployment that it is part of if its application is not running.
 
     `components` get data. With `is_stopped`, the application has no instances. With `is_missing`, it is first
-    created from the manifest, and only then has a deployment.
+    created from the manifest, and only then has a deployment. `skipped_jobs` are newer than the backup, and
+    `schema_hint` says what to do about them.
     """
 
     id: BackupId
@@ -388,6 +389,8 @@ class RestorePlan(Value):
     deployment: ChangeRequest | None = None
     components: tuple[ComponentName, ...] = ()
     is_stopped: bool = False
+    skipped_jobs: tuple[ComponentName, ...] = ()
+    schema_hint: str = ""
 
 
 class ManifestInput(Value):

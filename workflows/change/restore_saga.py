@@ -50,6 +50,13 @@ class RestoreSaga(ChangeSaga):
         with ignore_cancellation():
             return await shield_from_cancel(super()._plan_and_execute(deployment))
 
+    async def _prepare_execution(self, deployment: Deployment, plan: Plan) -> Plan:
+        jobs, skip = self._restore_plan.skipped_jobs, {"is_skipped": True, "port_discovery": None}
+        operations = (
+            op.model_copy(update=skip) if op.spec and op.component in jobs else op for op in plan.operations
+        )
+        return plan.model_copy(update={"operations": tuple(operations)})
+
     async def _conclude(self, deployment: Deployment, error: BaseException | None, started: datetime) -> ChangeResult:
         with ignore_cancellation() if self.is_restored else nullcontext():
             return await super()._conclude(deployment, error, started)

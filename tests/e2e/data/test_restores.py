@@ -1,5 +1,6 @@
 """Backups and restores of applications that are stopped, crashed, damaged or deleted."""
 
+import re
 from collections.abc import Iterator
 from contextlib import closing, suppress
 from pathlib import Path
@@ -10,6 +11,7 @@ import pytest
 
 from iarnet.data.resource_types.catalog import load_builtin_types
 from iarnet.models.rollout import ACTIVE_STATUSES
+from iarnet.models.volume_helper import HELPER_IMAGE
 from tests.e2e.data.test_backups import (
     back_up,
     deploy_notes,
@@ -21,8 +23,11 @@ from tests.e2e.data.test_backups import (
 )
 from tests.support.data.backups import damage_largest_pack, mount_small_disk, require_restic
 from tests.support.data.resource_client.image import require_server_image
+from tests.support.node.busybox import application, worker
+from tests.support.node.cluster import create_cluster, start_network
 from tests.support.node.harness import NodeProcess, run_node, until
 from tests.support.node.repository import repository
+from tests.support.providers.docker_engine import IMAGE
 
 pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
 
@@ -40,6 +45,16 @@ services:
     expose: ["6001"]
     volumes: ["data:/data:ro", "own:/own"]
 volumes: {data: {}, own: {}}
+"""
+MIGRATED = """
+services:
+  migrate: {image: "busybox:stable", command: touch /data/first, volumes: ["data:/data"]}
+  files:
+    image: busybox:stable
+    command: sleep 3600
+    volumes: ["data:/data"]
+    depends_on: {migrate: {condition: service_completed_successfully}}
+volumes: {data: {}}
 """
 # Both revisions of a rollout can write to a directory of the repository.
 CANARY = """
@@ -274,3 +289,37 @@ def test_files_of_a_stopped_server_get_the_new_password(running: NodeProcess, ki
     running.ok("stop", kind)
     running.ok("backups", "restore", back_up(running, kind), "--as", f"{kind}-copy")
     assert run_script(running, f"{kind}-copy", f"{client} 'SELECT n FROM notes'", "server") == "7"
+
+
+def test_newer_migration_runs_only_on_request(running: NodeProcess, repositories: Path) -> None:
+    running.ok("deploy", repository(repositories / "evolving", compose_DOT_yaml=MIGRATED).url, "--name", "evolving")
+    backup = back_up(running, "evolving")
+    running.ok("deploy", "evolving", "--set", "migrate.command=touch /data/second")
+    running.ok("stop", "evolving")
+    (note,) = running.ok("--json", "backups", "restore", backup, "--yes").json["notes"]
+    assert run_script(running, "evolving", "ls /data") == "first"
+    repeat, go_back = re.findall("`iarnet (.*?)`", note)
+    running.ok(*repeat.split())
+    assert run_script(running, "evolving", "ls /data") == "first\nsecond"
+    running.ok(*go_back.split())
+
+
+def test_stopped_application_is_restored_on_a_peer(tmp_path: Path, docker_url: str) -> None:
+    require_restic()
+    with create_cluster(tmp_path / "nodes") as cluster:
+        images = (IMAGE, HELPER_IMAGE)
+        node = cluster.add_node_with_engine(images=images)
+        peer = cluster.add_node_with_engine(images=images, IARNET_SHARING__IMAGES="*")
+        peer.name = "owner"
+        start_network(node, peer)
+        until(lambda: "owner" in node.ok("providers").out, "the peer's provider is listed")
+        files = worker("files", volumes="{data: /data}", placement="{provider: owner}", stop_grace_period="0s")
+        node.ok("deploy", application(tmp_path / "subtenant", files).url, "--name", "subtenant")
+        run_script(node, "subtenant", "echo first > /data/note")
+        node.ok("stop", "subtenant")
+        backup = back_up(node, "subtenant")
+        node.ok("start", "subtenant")
+        run_script(node, "subtenant", "echo second > /data/note")
+        node.ok("stop", "subtenant")
+        assert node.ok("--json", "backups", "restore", backup, "--yes").json["previous_backup_id"]
+        assert run_script(node, "subtenant", "cat /data/note") == "first"
