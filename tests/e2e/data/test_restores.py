@@ -96,124 +96,127 @@ def change_volume(node: NodeProcess, app: str, script: str) -> None:
 
 
 def test_database_that_does_not_start_is_restored(running: NodeProcess) -> None:
-    running.ok("resources", "create", "postgres", "main", "--set", "version=15")
-    query(running, "main", "CREATE TABLE rows AS SELECT generate_series(1, 100) AS n")
-    backup = back_up(running, "main")
-    running.ok("stop", "main")
-    change_volume(running, "main", "head -c 8192 /dev/urandom > 15/global/pg_control")
-    assert running.cli("start", "main").code != 0
+    running.ok("resources", "create", "postgres", "wrecked", "--set", "version=15")
+    query(running, "wrecked", "CREATE TABLE rows AS SELECT generate_series(1, 100) AS n")
+    backup = back_up(running, "wrecked")
+    running.ok("stop", "wrecked")
+    change_volume(running, "wrecked", "head -c 8192 /dev/urandom > 15/global/pg_control")
+    assert running.cli("start", "wrecked").code != 0
 
-    assert "main was not running, and has been started" in running.ok("backups", "restore", backup, "--yes").out
-    assert (query(running, "main", "SELECT count(*) FROM rows"), read_status(running, "main")) == ("100", "running")
-    damaged = list_backups(running, "main")[0]
+    assert "wrecked was not running, and has been started" in running.ok("backups", "restore", backup, "--yes").out
+    assert (query(running, "wrecked", "SELECT count(*) FROM rows"), read_status(running, "wrecked")) == (
+        "100",
+        "running",
+    )
+    damaged = list_backups(running, "wrecked")[0]
     assert (damaged["cause"], [part["volume"] for part in damaged["parts"]]) == ("restore", ["server/data"])
-    assert not list_leftovers(running, "main")
+    assert not list_leftovers(running, "wrecked")
 
 
 def test_lost_volumes_are_filled_before_anything_starts(running: NodeProcess, repositories: Path) -> None:
-    deploy_shared(running, repositories, "shop")
-    run_script(running, "shop", "printf a > /data/note; printf b > /extra/note; rm /data/starts")
-    instances = running.api("GET", "/api/v1/apps/shop/instances").json()["instances"]
+    deploy_shared(running, repositories, "emptied")
+    run_script(running, "emptied", "printf a > /data/note; printf b > /extra/note; rm /data/starts")
+    instances = running.api("GET", "/api/v1/apps/emptied/instances").json()["instances"]
     (image,) = (each["image"] for each in instances if each["component"] == "files")
-    running.ok("stop", "shop")
-    backup = back_up(running, "shop")
-    running.ok("volumes", "rm", "shop/files/data", "--force", "--yes")
+    running.ok("stop", "emptied")
+    backup = back_up(running, "emptied")
+    running.ok("volumes", "rm", "emptied/files/data", "--force", "--yes")
     with docker.APIClient(base_url=running.docker_url, version="auto", timeout=60) as engine:
-        filters = {"label": [f"iarnet.owner={running.owner}", "iarnet.app=shop"]}
+        filters = {"label": [f"iarnet.owner={running.owner}", "iarnet.app=emptied"]}
         for volume in engine.volumes(filters)["Volumes"]:
             engine.remove_volume(volume["Name"])
         engine.remove_image(image)
 
     assert running.ok("--json", "backups", "restore", backup, "--yes").json["previous_backup_id"] is None
-    assert run_script(running, "shop", "cat /data/starts") == "start:ab"
+    assert run_script(running, "emptied", "cat /data/starts") == "start:ab"
 
 
 def test_program_that_crashes_on_any_data_does_not_prevent_a_restore(
     running: NodeProcess, repositories: Path
 ) -> None:
-    deploy_shared(running, repositories, "blog")
-    run_script(running, "blog", "echo good > /data/note")
-    backup = back_up(running, "blog", "--component", "files")
-    run_script(running, "blog", "echo bad > /data/note")
-    run_script(running, "blog", "touch /own/broken", "report")
-    assert "`iarnet stop blog`" in " ".join(running.cli("backups", "restore", backup, "--yes").err.split())
+    deploy_shared(running, repositories, "flaky")
+    run_script(running, "flaky", "echo good > /data/note")
+    backup = back_up(running, "flaky", "--component", "files")
+    run_script(running, "flaky", "echo bad > /data/note")
+    run_script(running, "flaky", "touch /own/broken", "report")
+    assert "`iarnet stop flaky`" in " ".join(running.cli("backups", "restore", backup, "--yes").err.split())
 
-    until(lambda: running.cli("stop", "blog").code == 0, "it is stopped", 120)
+    until(lambda: running.cli("stop", "flaky").code == 0, "it is stopped", 120)
     failed = running.cli("backups", "restore", backup, "--yes")
-    assert (failed.code != 0, "The data was restored, but blog did not start" in failed.err) == (True, True), (
+    assert (failed.code != 0, "The data was restored, but flaky did not start" in failed.err) == (True, True), (
         failed.err
     )
-    assert run_script(running, "blog", "cat /data/note") == "good"
+    assert run_script(running, "flaky", "cat /data/note") == "good"
 
 
 def test_crashed_application_is_restored(running: NodeProcess, repositories: Path) -> None:
-    deploy_notes(running, repositories, "wiki", "database")
-    run_script(running, "wiki", "echo good > /data/note")
-    backup = back_up(running, "wiki")
-    running.cli("exec", "wiki", "files", "--", "sh", "-c", "touch /data/poison; kill -9 $(pidof httpd)")
-    until(lambda: "restart-failed" in running.ok("--json", "events", "wiki").out, "a restart has failed", 120)
+    deploy_notes(running, repositories, "toppled", "database")
+    run_script(running, "toppled", "echo good > /data/note")
+    backup = back_up(running, "toppled")
+    running.cli("exec", "toppled", "files", "--", "sh", "-c", "touch /data/poison; kill -9 $(pidof httpd)")
+    until(lambda: "restart-failed" in running.ok("--json", "events", "toppled").out, "a restart has failed", 120)
     running.ok("backups", "restore", backup, "--yes")
-    assert (run_script(running, "wiki", "ls /data"), read_status(running, "wiki")) == ("note", "running")
+    assert (run_script(running, "toppled", "ls /data"), read_status(running, "toppled")) == ("note", "running")
 
 
 def test_safety_backup_avoids_a_full_target(running: NodeProcess, repositories: Path, tmp_path: Path) -> None:
-    deploy_notes(running, repositories, "album")
-    run_script(running, "album", "echo first > /data/note")
-    restore = ("--json", "backups", "restore", back_up(running, "album"), "--yes")
-    run_script(running, "album", "echo second > /data/note")
+    deploy_notes(running, repositories, "crowded")
+    run_script(running, "crowded", "echo first > /data/note")
+    restore = ("--json", "backups", "restore", back_up(running, "crowded"), "--yes")
+    run_script(running, "crowded", "echo second > /data/note")
     with mount_small_disk(tmp_path / "disk") as disk:
-        running.ok("backups", "targets", "add", "nas", str(disk / "album"))
-        running.ok("backups", "schedule", "album", "--every", "744", "--target", "nas")
+        running.ok("backups", "targets", "add", "nas", str(disk / "crowded"))
+        running.ok("backups", "schedule", "crowded", "--every", "744", "--target", "nas")
         with suppress(OSError):
             (disk / "filler").write_bytes(bytes(5 << 20))
         failed = running.cli(*restore[1:], "--safety-backup", "nas")
         assert ("BackupTargetFull" in failed.err, ".go:" in failed.err) == (True, False), failed.err
-        assert run_script(running, "album", "cat /data/note") == "second"
+        assert run_script(running, "crowded", "cat /data/note") == "second"
 
         restored = running.ok(*restore).json
         assert restored["notes"] == ["The backup target nas has no space left. The safety backup goes to local."]
-        assert run_script(running, "album", "cat /data/note") == "first"
+        assert run_script(running, "crowded", "cat /data/note") == "first"
 
-        before = len(list_backups(running, "album"))
+        before = len(list_backups(running, "crowded"))
         running.ok("backups", "restore", restored["previous_backup_id"], "--yes", "--safety-backup", "none")
-        assert run_script(running, "album", "cat /data/note") == "second"
-        assert len(list_backups(running, "album")) == before
+        assert run_script(running, "crowded", "cat /data/note") == "second"
+        assert len(list_backups(running, "crowded")) == before
 
 
 def test_damaged_backup_leaves_a_stopped_application_as_it_is(
     running: NodeProcess, repositories: Path, tmp_path: Path
 ) -> None:
-    deploy_notes(running, repositories, "diary")
+    deploy_notes(running, repositories, "brittle")
     running.ok("backups", "targets", "add", "fragile", str(tmp_path / "fragile"))
-    run_script(running, "diary", "head -c 2000000 /dev/urandom > /data/noise")
-    backup = back_up(running, "diary", "--target", "fragile")
-    run_script(running, "diary", "mv /data/noise /data/current")
-    running.ok("stop", "diary")
+    run_script(running, "brittle", "head -c 2000000 /dev/urandom > /data/noise")
+    backup = back_up(running, "brittle", "--target", "fragile")
+    run_script(running, "brittle", "mv /data/noise /data/current")
+    running.ok("stop", "brittle")
     damage_largest_pack(tmp_path / "fragile")
     failed = running.cli("backups", "restore", backup, "--yes")
     assert ("BackupCorrupt" in failed.err, ".go:" in failed.err) == (True, False), failed.err
-    assert (read_status(running, "diary"), list_leftovers(running, "diary")) == ("stopped", [])
-    change_volume(running, "diary", 'test "$(ls)" = current')
+    assert (read_status(running, "brittle"), list_leftovers(running, "brittle")) == ("stopped", [])
+    change_volume(running, "brittle", 'test "$(ls)" = current')
 
 
 def test_stopped_and_deleted_applications_are_backed_up(running: NodeProcess, repositories: Path) -> None:
-    deploy_notes(running, repositories, "memo", "database")
-    run_script(running, "memo", "echo kept > /data/note")
-    running.ok("backups", "schedule", "memo", "--every", "744")
-    running.ok("stop", "memo")
-    assert run_schedule(running, "memo") == 0
-    (scheduled,) = list_backups(running, "memo")
-    assert (scheduled["status"], read_status(running, "memo")) == ("succeeded", "stopped")
+    deploy_notes(running, repositories, "dormant", "database")
+    run_script(running, "dormant", "echo kept > /data/note")
+    running.ok("backups", "schedule", "dormant", "--every", "744")
+    running.ok("stop", "dormant")
+    assert run_schedule(running, "dormant") == 0
+    (scheduled,) = list_backups(running, "dormant")
+    assert (scheduled["status"], read_status(running, "dormant")) == ("succeeded", "stopped")
     assert running.ok("--json", "backups", "verify", scheduled["id"]).json["checks"][0]["level"] == "health"
-    assert (read_status(running, "memo"), running.instances("memo")) == ("stopped", {})
+    assert (read_status(running, "dormant"), running.instances("dormant")) == ("stopped", {})
 
-    running.ok("delete", "memo", "--yes")
-    kept = back_up(running, "memo")
+    running.ok("delete", "dormant", "--yes")
+    kept = back_up(running, "dormant")
     running.ok("backups", "verify", kept)
-    assert not list_leftovers(running, "memo")
-    deploy_notes(running, repositories, "memo-copy", "database")
-    running.ok("backups", "restore", kept, "--as", "memo-copy", "--yes")
-    assert run_script(running, "memo-copy", "cat /data/note") == "kept"
+    assert not list_leftovers(running, "dormant")
+    deploy_notes(running, repositories, "dormant-copy", "database")
+    running.ok("backups", "restore", kept, "--as", "dormant-copy", "--yes")
+    assert run_script(running, "dormant-copy", "cat /data/note") == "kept"
 
 
 def test_settings_of_postgresql_travel_with_its_backup(running: NodeProcess) -> None:
@@ -284,11 +287,12 @@ def test_restore_during_a_rollout_stops_both_revisions(running: NodeProcess, rep
 def test_files_of_a_stopped_server_get_the_new_password(running: NodeProcess, kind: str) -> None:
     require_server_image(load_builtin_types()[kind])
     client = "MYSQL_PWD=$MYSQL_PASSWORD $(command -v mariadb || command -v mysql) -h 127.0.0.1 -u app app -Ne"
-    running.ok("resources", "create", kind, kind)
-    run_script(running, kind, f"{client} 'CREATE TABLE notes AS SELECT 7 AS n'", "server")
-    running.ok("stop", kind)
-    running.ok("backups", "restore", back_up(running, kind), "--as", f"{kind}-copy")
-    assert run_script(running, f"{kind}-copy", f"{client} 'SELECT n FROM notes'", "server") == "7"
+    name = f"stopped-{kind}"
+    running.ok("resources", "create", kind, name)
+    run_script(running, name, f"{client} 'CREATE TABLE notes AS SELECT 7 AS n'", "server")
+    running.ok("stop", name)
+    running.ok("backups", "restore", back_up(running, name), "--as", f"{name}-copy")
+    assert run_script(running, f"{name}-copy", f"{client} 'SELECT n FROM notes'", "server") == "7"
 
 
 def test_newer_migration_runs_only_on_request(running: NodeProcess, repositories: Path) -> None:
