@@ -214,7 +214,7 @@ class InstanceActivities:
     async def _deploy(self, op_input: OperationInput, provider: Provider, spec: InstanceSpec) -> Instance:
         if not (self._files and op_input.operation.files and op_input.operation.files.may_recreate):
             return await provider.deploy(spec)
-        async with self._files.guard_adoption(provider.info.id, spec.name, op_input.deployment_id):
+        async with self._files.guard_adoption(provider.info.id, spec, op_input.deployment_id):
             return await provider.deploy(spec)
 
     async def _record_job(self, spec: InstanceSpec, *, is_complete: bool) -> None:

@@ -2,7 +2,7 @@
 
 import asyncio
 from collections.abc import AsyncGenerator, AsyncIterator, Sequence
-from contextlib import aclosing, asynccontextmanager
+from contextlib import aclosing, asynccontextmanager, suppress
 from dataclasses import dataclass
 from datetime import timedelta
 from typing import IO, NamedTuple
@@ -87,13 +87,16 @@ class FileSaver:
         return SaveResult(scan.was_killed, bool(problem), note if left or scan.problem else "")
 
     @asynccontextmanager
-    async def guard_adoption(self, provider_id: str, name: str, deployment_id: str) -> AsyncIterator[None]:
+    async def guard_adoption(self, provider_id: str, spec: InstanceSpec, deployment_id: str) -> AsyncIterator[None]:
         """Archive a stopped instance's files for a block that starts it, in case the provider replaces it instead."""
-        provider, saved = self.providers.get(provider_id), None
+        provider, name, saved = self.providers.get(provider_id), spec.name, None
         files = get_written_files(provider)
         if files and (before := await provider.inspect(name)) and before.state == "exited":
-            saved = self._build_record(before, await _scan(files, name, FileQuery()), deployment_id)
-            saved = saved if saved.directories and not await self._archive(files, saved, ()) else None
+            scan = await _scan(files, name, FileQuery())
+            saved = self._build_record(before, scan, deployment_id) if scan.directories else None
+            if scan.problem or (saved and await self._archive(files, saved, ())):
+                saved = None
+                await self._start_or_keep(before, spec, deployment_id)
         yield
         if saved and (after := await provider.inspect(name)):
             if derive_saved_files_id(after.app, provider_id, after.id) == saved.id:
@@ -138,6 +141,16 @@ class FileSaver:
             else:
                 notes.append(f"{spec.component} has no written or saved files in {directory}.")
         return [WARNING_PREFIX + note for note in notes if note]
+
+    async def _start_or_keep(self, stopped: Instance, spec: InstanceSpec, deployment_id: str) -> None:
+        """Leave the provider no container to replace, because its files have no other copy."""
+        if spec.is_completed_by(stopped):
+            return
+        if spec.kind != "job" and spec.devices in ((), stopped.devices):
+            with suppress(NotFound):  # its network is gone
+                await self.providers.get(stopped.provider_id).restart(stopped.name)
+                return
+        await self.save(stopped, spec.epoch, deployment_id=deployment_id)
 
     async def _merge(self, mounted: MountedVolumes, saved: SavedFiles, directory: str) -> str:
         try:

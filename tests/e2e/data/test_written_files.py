@@ -175,12 +175,13 @@ def test_reconciliation_saves_the_files_of_an_orphan(node: NodeProcess, reposito
     assert [(each["instance"], each["directories"]) for each in list_saved(node, app)] == [(name, ["/home"])]
 
 
+@pytest.mark.parametrize(("size", "storage"), [(5, "archive"), (2 << 20, "container")])
 def test_healing_saves_the_files_of_a_container_that_cannot_start(
-    node: NodeProcess, repositories: Path, docker_url: str
+    node: NodeProcess, repositories: Path, docker_url: str, size: int, storage: str
 ) -> None:
-    app = f"healed-{node.name}"
-    node.ok("deploy", application(repositories / "healed", worker("main")).url, "--name", app)
-    run_script(node, app, "mkdir -p /home; echo note > /home/note")
+    app = f"healed-{storage}-{node.name}"
+    node.ok("deploy", application(repositories / app, worker("main")).url, "--name", app)
+    run_script(node, app, f"mkdir -p /home; head -c {size} /dev/zero > /home/note")
     (id,) = node.instances(app).values()
     node.down()
     with closing(docker.APIClient(docker_url, version="auto")) as client:
@@ -188,4 +189,4 @@ def test_healing_saves_the_files_of_a_container_that_cannot_start(
         client.remove_network(client.inspect_container(id)["HostConfig"]["NetworkMode"])
     node.up()
     until(lambda: set(node.instances(app).values()) - {id, ""}, "the instance is recreated")
-    assert [each["directories"] for each in list_saved(node, app)] == [["/home"]]
+    assert [(each["directories"], each["storage"]) for each in list_saved(node, app)] == [(["/home"], storage)]
