@@ -3,6 +3,7 @@
 from workflows.adopt_app import AdoptApp
 from workflows.analyze_app import AnalyzeApp
 from workflows.backup_app import BackupApp
+from workflows.backup_node import BackupNode
 from workflows.bind_resource import BindResource
 from workflows.certificate_watch import CertificateWatch
 from workflows.change_password import ChangePassword
@@ -57,6 +58,7 @@ WORKFLOWS = (
     BackupApp,
     RestoreBackup,
     ScheduledBackup,
+    BackupNode,
     OpenBackupTarget,
     Rollout,
     HealthWatch,

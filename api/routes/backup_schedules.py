@@ -8,7 +8,9 @@ from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import VisibleProjectsDep, require
 from iarnet.errors import NotFound
+from iarnet.models.backup_recurrence import Recurrence
 from iarnet.models.backup_schedule import BackupSchedule, ScheduleSettings
+from iarnet.models.backup_target import NodeSchedule, TargetName
 from iarnet.models.base import AppName, Timestamp, Value
 
 router = APIRouter(prefix="/api/v1/backup-schedules", tags=["backups"])
@@ -22,10 +24,19 @@ class BackupScheduleView(BackupSchedule):
     next_due_at: Timestamp | None
 
 
+class NodeScheduleView(NodeSchedule):
+    """The schedule of the node's own backup to a target of a project."""
+
+    project: str
+    target: TargetName
+    next_due_at: Timestamp | None
+
+
 class BackupScheduleList(Value):
-    """Schedules, ordered by application."""
+    """Schedules, ordered by application, and those of the node's own backup."""
 
     schedules: list[BackupScheduleView]
+    node_schedules: list[NodeScheduleView]
 
 
 @router.get(
@@ -40,7 +51,15 @@ async def list_schedules(
 ) -> BackupScheduleList:
     """Return all schedules, or that of one application or resource."""
     schedules = await context.store.backup_policies.list_schedules(projects, app=app)
-    return BackupScheduleList(schedules=[_describe(each, context.clock()) for each in schedules])
+    targets, now = [] if app else await context.store.backup_policies.list_targets(projects), context.clock()
+    of_node = [
+        NodeScheduleView(
+            **dict(found), project=each.project, target=each.name, next_due_at=_get_next_time(found, now)
+        )
+        for each in targets
+        if (found := each.node_schedule)
+    ]
+    return BackupScheduleList(schedules=[_describe(each, now) for each in schedules], node_schedules=of_node)
 
 
 @router.put(
@@ -60,5 +79,8 @@ async def set_schedule(
 
 
 def _describe(schedule: BackupSchedule, now: Timestamp) -> BackupScheduleView:
-    next_due_at = schedule.get_due_time(now) + schedule.interval if schedule.enabled else None
-    return BackupScheduleView(**dict(schedule), next_due_at=next_due_at)
+    return BackupScheduleView(**dict(schedule), next_due_at=_get_next_time(schedule, now))
+
+
+def _get_next_time(schedule: Recurrence, now: Timestamp) -> Timestamp | None:
+    return schedule.get_due_time(now) + schedule.interval if schedule.enabled else None

@@ -37,7 +37,7 @@ router = APIRouter(prefix="/api/v1/backup-targets", tags=["backups"])
 _S3_URL = re.compile(
     r"https?://([a-z0-9.-]{1,253}|\[[0-9a-f:.]+\])(:(?P<port>[0-9]{1,5}))?(/[\w-][\w.-]*)+", re.ASCII
 )
-_OPEN_ERRORS = (BackupError, BackupTargetFull, BackupTargetUnavailable, WrongBackupKey, PrerequisiteMissing)
+OPEN_ERRORS = (BackupError, BackupTargetFull, BackupTargetUnavailable, WrongBackupKey, PrerequisiteMissing)
 _EXAMPLES = [
     {"name": "nas", "location": "/mnt/nas/iarnet"},
     {
@@ -95,7 +95,7 @@ async def list_targets(context: ContextDep, projects: VisibleProjectsDep) -> Bac
     operation_id="addBackupTarget",
     summary="Add a backup target",
     status_code=201,
-    responses=error_responses(NotFound, AlreadyExists, InvalidUrl, *_OPEN_ERRORS),
+    responses=error_responses(NotFound, AlreadyExists, InvalidUrl, *OPEN_ERRORS),
     dependencies=[require("backup.manage_targets", "backup_target")],
 )
 async def add_target(
@@ -132,7 +132,7 @@ async def add_target(
     operation_id="scanBackupTargets",
     summary="Find the backups of other nodes",
     status_code=204,
-    responses=error_responses(NotFound, InvalidUrl, *_OPEN_ERRORS),
+    responses=error_responses(NotFound, InvalidUrl, *OPEN_ERRORS),
     dependencies=[require("backup.create", "backup_target")],
 )
 async def scan_targets(context: ContextDep, projects: VisibleProjectsDep, starter: StarterDep, runs: RunsDep) -> None:

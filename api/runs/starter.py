@@ -22,7 +22,7 @@ from activities.open_runs import find_open_run
 from activities.options import WORKFLOW_TASK_TIMEOUT
 from iarnet.errors import ChangeInProgress, Conflict
 from iarnet.models.access import ACTOR_MEMO_KEY, Principal, Resource
-from iarnet.models.backup_target import OpenTargetRequest
+from iarnet.models.backup_target import NODE_BACKUP_WORKFLOW, NodeBackupRequest, OpenTargetRequest
 from iarnet.models.change_lock import change_workflow_id
 from iarnet.models.control import AdoptRequest
 from iarnet.models.drain import REQUEST_MEMO_KEY, DrainRequest, drain_workflow_id
@@ -169,6 +169,11 @@ class WorkflowStarter:
             rpc_timeout=RPC_TIMEOUT,
         )
         return self._accepted(handle.id, handle.result_run_id or "")
+
+    async def back_up_node(self, request: NodeBackupRequest) -> RunAccepted:
+        """Start a `BackupNode` workflow."""
+        id, summary = f"{request.schedule_id}.{secrets.token_hex(6)}", f"back up the node to {request.target}"
+        return await self._start_maintenance(NODE_BACKUP_WORKFLOW, request, id, summary)
 
     async def cancel(self, app: str) -> RunAccepted:
         """Cancel the running change, which then rolls back, or else an import. Raises `Conflict` if none runs."""

@@ -85,9 +85,9 @@ class ApiClient:
         """Send a POST request and return the decoded JSON, waiting up to `within_s` seconds."""
         return self._call("POST", path, query, {} if body is None else body, within_s)
 
-    def put(self, *path: str, body: Any, **query: Any) -> Any:
-        """Send a PUT request and return the decoded JSON, if any."""
-        return self._call("PUT", path, query, body)
+    def put(self, *path: str, body: Any, within_s: float = _READ_TIMEOUT_S, **query: Any) -> Any:
+        """Send a PUT request and return the decoded JSON, if any, waiting up to `within_s` seconds."""
+        return self._call("PUT", path, query, body, within_s)
 
     def patch(self, *path: str, body: Any, **query: Any) -> Any:
         """Send a PATCH request and return the decoded JSON."""

@@ -51,6 +51,7 @@ Action = Literal[
     "network.manage",
     "network.read",
     "node.attach_resources",
+    "node.back_up",
     "node.impersonate",
     "node.manage_secrets",
     "node.notify_private",
@@ -119,6 +120,8 @@ administrators.
 `backup.create` also verifies backups. `backup.manage` deletes them and sets schedules. `backup.manage_targets`
 decides where a project's data is copied to, and reveals the keys. `node.store_backups` lets a target be a directory
 of the node, or have a private address.
+
+`node.back_up` schedules the node's own backup and reveals its key. That backup has every secret and the node's token.
 
 `node.impersonate` registers a provider that acts as the node itself, with the service account of its pod.
 
@@ -203,6 +206,7 @@ ACTION_RULES: dict[Action, ActionRule] = {
     "network.manage": ActionRule("node", "administrator"),
     "network.read": ActionRule("node", "viewer"),
     "node.attach_resources": ActionRule("node", "administrator"),
+    "node.back_up": ActionRule("node", "administrator"),
     "node.impersonate": ActionRule("node", "administrator"),
     "node.manage_secrets": ActionRule("node", "administrator"),
     "node.notify_private": ActionRule("node", "administrator"),

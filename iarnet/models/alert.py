@@ -18,7 +18,7 @@ class AlertTarget(Value):
     """The subject of an alert. A rule has at most one open alert per target.
 
     Attributes:
-        subject: A scheduled job, a domain, a receiver, a file system, a peer or a provider.
+        subject: A scheduled job, a domain, a receiver, a file system, a peer, a provider or a backup target.
         node: The node that measures it, if only one can.
     """
 

@@ -5,7 +5,8 @@ from typing import Annotated, Literal
 from pydantic import Field
 
 from iarnet.errors import NotFound
-from iarnet.models.base import ComponentName, Value, WorkflowRequest
+from iarnet.models.backup_recurrence import Recurrence
+from iarnet.models.base import ComponentName, Timestamp, Value, WorkflowRequest
 from iarnet.models.project import ProjectName
 
 LOCAL_TARGET = "local"
@@ -13,7 +14,17 @@ LOCAL_TARGET = "local"
 NO_TARGET = "none"
 """In place of a target, it skips the safety backup of a restore. No target can have this name."""
 
+NODE_BACKUP_WORKFLOW = "BackupNode"
+NODE_SCHEDULE_ID_PREFIX = "backup-node."
+
 TargetName = Annotated[ComponentName, Field(examples=["offsite"])]
+
+
+class NodeSchedule(Recurrence):
+    """The schedule of the node's own backup. `failure` is the error code of the latest attempt, if that failed."""
+
+    succeeded_at: Timestamp | None = None
+    failure: str = ""
 
 
 class BackupTarget(Value):
@@ -25,6 +36,7 @@ class BackupTarget(Value):
         secret_key_secret: The stored name of the secret with the S3 secret access key.
         allows_private: Whether the URL may lead to a private address, because an administrator has added it.
         repository_id: Empty until the repository has been opened, and always for `LOCAL_TARGET`.
+        node_schedule: When the node itself is backed up to this location, with a key of its own.
     """
 
     name: TargetName
@@ -36,11 +48,29 @@ class BackupTarget(Value):
     secret_key_secret: str = ""
     allows_private: bool = False
     repository_id: str = ""
+    node_schedule: NodeSchedule | None = None
 
     @property
     def key_secret(self) -> str:
         """The stored name of the repository's password. No request can name it."""
         return f"@backups/{self.project}/{self.name}"
+
+    @property
+    def node_key_secret(self) -> str:
+        """The stored name of the password of the node's own backups, which no member of the project may learn."""
+        return f"@node-backups/{self.project}/{self.name}"
+
+
+class NodeBackupRequest(WorkflowRequest):
+    """Input of `BackupNode`."""
+
+    project: ProjectName
+    target: TargetName
+
+    @property
+    def schedule_id(self) -> str:
+        """The ID of the Temporal Schedule, with which the IDs of all runs start."""
+        return f"{NODE_SCHEDULE_ID_PREFIX}{self.project}.{self.target}"
 
 
 class OpenTargetRequest(WorkflowRequest):

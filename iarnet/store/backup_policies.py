@@ -1,10 +1,12 @@
 """SQL storage of backup targets and schedules."""
 
+from collections.abc import Callable
+
 from sqlalchemy import Connection, select
 
 from iarnet.errors import AlreadyExists, Conflict
 from iarnet.models.backup_schedule import BackupSchedule
-from iarnet.models.backup_target import LOCAL_TARGET, NO_TARGET, BackupTarget, target_not_found_error
+from iarnet.models.backup_target import LOCAL_TARGET, NO_TARGET, BackupTarget, NodeSchedule, target_not_found_error
 from iarnet.models.project import ProjectFilter
 from iarnet.store.app_names import filter_by_app_project, filter_by_project, require_project
 from iarnet.store.apps import read_app
@@ -56,11 +58,24 @@ class SqlBackupPolicyRepository:
             lambda c: _write_target(c, _read_target(c, project, name).model_copy(update=update))
         )
 
+    async def update_node_schedule(
+        self, project: str, name: str, change: Callable[[NodeSchedule | None], NodeSchedule | None]
+    ) -> None:
+        """Read and write a target in one transaction."""
+
+        def work(connection: Connection) -> None:
+            target = _read_target(connection, project, name)
+            _write_target(connection, target.model_copy(update={"node_schedule": change(target.node_schedule)}))
+
+        await self._database.write_serializable(work)
+
     async def delete_target(self, project: str, name: str) -> None:
         """Check that the target is unused and delete it, in one transaction."""
 
         def work(connection: Connection) -> None:
-            _read_target(connection, project, name)
+            if (of_node := _read_target(connection, project, name).node_schedule) and of_node.enabled:
+                hint = f"First run `iarnet backups schedule --node --target {name} --off`."
+                raise Conflict(f"The node is backed up to the target {name}.", where=name, hint=hint)
             needed = set(connection.scalars(select(restores.c.backup_id).where(restores.c.is_open)))
             for backup in select_rows(connection, _BACKUPS, project=project, target=name).scalars().all():
                 if backup.is_imported and backup.id not in needed:

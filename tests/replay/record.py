@@ -200,6 +200,8 @@ async def record(recorder: Recorder) -> None:
     await record_backups(recorder)
     await record_jobs(recorder)
     await record_resources(recorder)
+    await record_node_backups(recorder)
+    await record_preview(recorder)
     await record_group(recorder)
     await record_moves(recorder)
     await record_adoption(recorder)
@@ -413,6 +415,28 @@ async def record_resources(recorder: Recorder) -> None:
     await run("UpgradeResource-failed", "UpgradeResource", "change.pantry", too_large)
     await run("DeleteResource-good", "DeleteResource", "change.pantry", resource | {"keep_data": False})
     await run("DeleteResource-failed", "DeleteResource", "change.pantry", resource)
+
+
+async def record_node_backups(recorder: Recorder) -> None:
+    running, request = recorder.running, {"project": "default", "target": "vault"}
+    await asyncio.to_thread(running.ok, "backups", "targets", "add", "vault", str(running.directory / "vault"))
+    await asyncio.to_thread(running.ok, "backups", "schedule", "--node", "--target", "vault")
+    for case in ("good", "failed"):
+        await recorder.run(f"BackupNode-{case}", "BackupNode", "backup-node.default.vault.run", request)
+        shutil.rmtree(running.directory / "vault", ignore_errors=True)
+
+
+async def record_preview(recorder: Recorder) -> None:
+    source = application(recorder.running.directory.parent / "hedge", worker("web", stop_grace_period="0s"))
+    for command in (
+        ("resources", "create", "files", "shed"),
+        ("deploy", source.url, "--name", "hedge"),
+        ("resources", "bind", "shed", "hedge"),
+        ("previews", "configure", "hedge", "--databases", "empty"),
+        ("previews", "create", "hedge", "main"),
+    ):
+        await asyncio.to_thread(recorder.running.ok, *command)
+    await recorder.save_run("DeployApp-preview", "change.hedge-br-main")
 
 
 async def record_adoption(recorder: Recorder) -> None:

@@ -5,14 +5,12 @@ import fcntl
 from contextlib import suppress
 from pathlib import Path
 
+from iarnet.data.backups.node_archive import WORK_DIR_PREFIX
 from iarnet.errors import Conflict
 from iarnet.runtime.process_lookup import find_process_by_argument
 from iarnet.traffic.gateway.envoy.process.local import take_over_envoy
 from iarnet.traffic.gateway.envoy.process.paths import EnvoyPaths, prepare_envoy_paths
 from workers.temporal.embedded_server import stop_temporal_server
-
-WORK_DIR_PREFIX = ".node-backup-"
-"""Starts the name of the temporary directory that a backup or a restore has in the data directory."""
 
 # None of these holds state of a node. `backups` may have been copied back first.
 _TOLERATED = ("config.yaml", "backups", "lost+found", "format", "node.lock")

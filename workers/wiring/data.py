@@ -7,6 +7,7 @@ from activities.bindings import BindingActivities
 from activities.certificates import ensure_certificate_watch
 from activities.manifests import ManifestActivities
 from activities.moves import MoveActivities
+from activities.node_backups import NodeBackupActivities
 from activities.open_runs import is_run_open
 from activities.resources import ResourceActivities
 from activities.restores import RestoreActivities
@@ -15,6 +16,7 @@ from activities.startup.failure_logs import attach_failure_logs
 from iarnet.apps.recreation.recreator import AppRecreator
 from iarnet.data.backups.janitor import BackupJanitor
 from iarnet.data.backups.manifests import ManifestWriter
+from iarnet.data.backups.node_schedules import NodeBackupWriter
 from iarnet.data.backups.restorer import Restorer
 from iarnet.data.backups.scanner import TargetScanner
 from iarnet.data.backups.snapshots import Snapshotter
@@ -79,6 +81,11 @@ def wire_data(node: NodeAdapters) -> Wiring:
     manifest_writer = ManifestWriter(store=store, secrets=secrets, sources=node.sources)
     manifests = ManifestActivities(store, writer, manifest_writer, scanner, recreator, clock)
 
+    node_writer = NodeBackupWriter(
+        settings=settings, config_files=node.environment.config_files, secrets=secrets, targets=targets, clock=clock
+    )
+    node_backups = NodeBackupActivities(store, node_writer.back_up, clock)
+
     resources = ResourceActivities(store, secrets, catalog, clock)
     bindings = BindingActivities(store, secrets, providers, catalog, clock)
     monitor = ResourceMonitor(store, secrets, catalog, clock)
@@ -96,6 +103,7 @@ def wire_data(node: NodeAdapters) -> Wiring:
             *(bindings.add_binding, bindings.check_unbinding, bindings.update_binding, bindings.plan_binding_change),
             *(bindings.generate_password, bindings.finish_password_change),
             *(bindings.list_password_users, bindings.plan_password_restart),
+            node_backups.report_failed_node_backup,
         ],
         node_local=[
             *moves.node_local,
@@ -108,6 +116,7 @@ def wire_data(node: NodeAdapters) -> Wiring:
             *(restores.stage_restore, restores.check_safety_backup, restores.remove_scratch),
             *(restores.plan_restore, restores.plan_replacement, restores.replace_volumes, restores.revert_volumes),
             *(bindings.copy_binding_data, bindings.switch_password),
+            node_backups.back_up_node,
         ],
         startup={
             "recovered": partial(resume_lost_rotations, node.client, store, secrets),

@@ -5,10 +5,13 @@ from typing import Annotated, Any
 import typer
 
 from iarnet.cli.arguments import YesOption, confirm_action, validate_app_name
-from iarnet.cli.commands.backups import NameArgument, TargetOption, format_time
-from iarnet.cli.session import get_session
+from iarnet.cli.commands.backups import TargetOption, format_time
+from iarnet.cli.session import CliSession, get_session
+from iarnet.errors import InvalidInput
+from iarnet.models.project import DEFAULT_PROJECT
 
 _TargetArgument = Annotated[str, typer.Argument(metavar="TARGET", help="The target's name.", show_default=False)]
+_NodeOption = Annotated[bool, typer.Option("--node", help="Of the node's own backup, which has its store and keys.")]
 _SCHEDULE_COLUMNS = ("name", "every", "next", "target", "keeps", "verifies")
 _SCHEDULE_FIELDS = ("every_hours", "at", "target", "verify_every_days")
 _OPEN_TIMEOUT_S = 900.0
@@ -66,10 +69,10 @@ def remove_target(ctx: typer.Context, name: _TargetArgument, yes: YesOption = Fa
     session.output.print_result({"name": name, "removed": True}, f"Removed the backup target {name}.")
 
 
-def show_key(ctx: typer.Context, name: _TargetArgument) -> None:
+def show_key(ctx: typer.Context, name: _TargetArgument, node: _NodeOption = False) -> None:
     """Print the password of a target's restic repository."""
     session = get_session(ctx)
-    found = session.client.post("backup-targets", name, "key")
+    found = session.client.post("backup-targets", name, "node-key" if node else "key")
     session.output.print_result(found, found["key"])
 
 
@@ -77,15 +80,27 @@ def list_schedules(ctx: typer.Context) -> None:
     """List backup schedules."""
     session = get_session(ctx)
     found = session.client.get("backup-schedules")
-    if session.output.json or not found["schedules"]:
+    schedules = [
+        *({"app": "(node)", "verify_every_days": 0} | each for each in found["node_schedules"]),
+        *found["schedules"],
+    ]
+    if session.output.json or not schedules:
         return session.output.print_result(found, "No schedules. Set one with `iarnet backups schedule NAME`.")
-    projects = [each["project"] for each in found["schedules"]]
-    return session.output.print_project_table(_SCHEDULE_COLUMNS, map(_row, found["schedules"]), projects)
+    projects = [each["project"] for each in schedules]
+    session.output.print_project_table(_SCHEDULE_COLUMNS, map(_row, schedules), projects)
+    for each in found["node_schedules"]:
+        failure = f" The latest attempt failed with {each['failure']}." if each["failure"] else ""
+        time = format_time(each["succeeded_at"]) if each["succeeded_at"] else "never"
+        session.output.print_text(f"Last backup of the node to {each['target']}: {time}.{failure}")
+    return None
 
 
 def set_schedule(
     ctx: typer.Context,
-    name: NameArgument,
+    name: Annotated[
+        str, typer.Argument(metavar="[NAME]", help="An application or a resource.", show_default=False)
+    ] = "",
+    node: _NodeOption = False,
     every: Annotated[int | None, typer.Option(metavar="HOURS", help="Hours between backups; at first 24.")] = None,
     at: Annotated[str | None, typer.Option(metavar="HH:MM", help="The time of one backup, in UTC.")] = None,
     target: TargetOption = None,
@@ -98,21 +113,52 @@ def set_schedule(
     keep_monthly: Annotated[int | None, typer.Option(metavar="N", help="Keep one for each of N months.")] = None,
     off: Annotated[bool, typer.Option("--off", help="Make no more backups. The existing ones stay.")] = False,
 ) -> None:
-    """Back up an application or a resource regularly.
+    """Back up an application, a resource or the node regularly.
 
     Options that are not given keep their values.
     """
     session = get_session(ctx)
-    existing = session.client.get("backup-schedules", app=validate_app_name(name))["schedules"]
-    current: dict[str, Any] = existing[0] if existing else {}
+    if node == bool(name) or (node and not target):
+        hint = "Run `iarnet backups schedule NAME`, or `iarnet backups schedule --node --target TARGET`."
+        raise InvalidInput("A schedule needs either a name, or --node with a target.", where="NAME", hint=hint)
+    if node and verify_every is not None:
+        hint = "Leave it out. Each backup of the node is read back and compared with its checksum."
+        raise InvalidInput("--verify-every does not apply to the node.", where="--verify-every", hint=hint)
+    current = _fetch_node_schedule(session, target) if node else _fetch_schedule(session, name)
     given = _drop_unset({"every_hours": every, "at": at, "target": target, "verify_every_days": verify_every})
     kept = _drop_unset({"last": keep_last, "daily": keep_daily, "weekly": keep_weekly, "monthly": keep_monthly})
     body = {field: current[field] for field in _SCHEDULE_FIELDS if field in current} | given
     body |= {"enabled": not off, "retention": current.get("retention", {}) | kept}
+    if node:
+        return _save_node_schedule(session, body.pop("target"), body)
     saved = session.client.put("backup-schedules", name, body=body)
     if session.output.json:
         return session.output.print_json(saved)
     return session.output.print_table(_SCHEDULE_COLUMNS, [_row(saved)])
+
+
+def _fetch_schedule(session: CliSession, name: str) -> dict[str, Any]:
+    return next(iter(session.client.get("backup-schedules", app=validate_app_name(name))["schedules"]), {})
+
+
+def _fetch_node_schedule(session: CliSession, target: str | None) -> dict[str, Any]:
+    # Unless a project is selected, the list has all projects, and the change applies to the default one.
+    found = [each for each in session.client.get("backup-targets")["targets"] if each["name"] == target]
+    found.sort(key=lambda each: each["project"] != DEFAULT_PROJECT)
+    return next((each["node_schedule"] or {} for each in found), {})
+
+
+def _save_node_schedule(session: CliSession, target: str, body: dict[str, Any]) -> None:
+    saved = session.client.put("backup-targets", target, "node-schedule", body=body, within_s=_OPEN_TIMEOUT_S)
+    if not body["enabled"]:
+        return session.output.print_result(saved, f"The node is no longer backed up to {target}.")
+    hours = saved["node_schedule"]["every_hours"]
+    session.output.print_result(saved, f"Backed up the node to {target}. This is repeated every {hours} h.")
+    project = "" if saved["project"] == DEFAULT_PROJECT else f"--project {saved['project']} "
+    return session.output.print_note(
+        "These backups have a key of their own. Keep it away from this node: "
+        f"`iarnet {project}backups targets key {target} --node`."
+    )
 
 
 def _drop_unset(values: dict[str, Any]) -> dict[str, Any]:

@@ -71,12 +71,12 @@ def list_node_backups(ctx: typer.Context, repository: _RepositoryArgument, key_f
     """List the backups of nodes in a repository."""
     import asyncio
 
-    from iarnet.data.backups.node_backups import list_backups
+    from iarnet.data.backups.node_backups import find_repository, list_backups
 
     session = get_session(ctx)
     with _create_work_dir(None) as work_dir:
         source = _describe_repository(session, load_local_settings(session).settings, repository, key_file, work_dir)
-        backups = asyncio.run(list_backups(source))
+        backups = asyncio.run(list_backups(asyncio.run(find_repository(source))))
     if session.output.json or not backups:
         return session.output.print_result({"backups": backups}, "No backups.")
     rows = ((b.id, b.node, _format_time(b.created_at), format_size(b.size_bytes), b.version) for b in backups)
@@ -125,7 +125,7 @@ async def _back_up(
     from iarnet.data.backups.node_backups import expire_backups, upload_backup
 
     file = repository.work_dir / "node.tar"
-    manifest = await write_archive(loaded, file, _now)
+    manifest = await write_archive(loaded.settings, loaded.config_files, file, _now)
     try:
         await repository.open(create=init)
     except NotFound as error:
@@ -136,9 +136,10 @@ async def _back_up(
 
 async def _restore(settings: Settings, repository: "ResticRepository", id: str) -> "tuple[NodeBackup, bool]":
     from iarnet.data.backups.node_archive import read_manifest, restore_archive
-    from iarnet.data.backups.node_backups import download_backup, list_backups, select_backup
+    from iarnet.data.backups.node_backups import download_backup, find_repository, list_backups, select_backup
     from workers.recovery.restored_directory import require_stopped_node, take_over_processes
 
+    repository = await find_repository(repository)
     backup, file = select_backup(await list_backups(repository), id), repository.work_dir / "node.tar"
     await download_backup(repository, backup, file)
     previous = read_manifest(file).data_dir
@@ -193,7 +194,7 @@ def _create_work_dir(parent: Path | None) -> Iterator[Path]:
     """Yield a private temporary directory. The archive has keys, so it must stay in the data directory."""
     from tempfile import TemporaryDirectory
 
-    from workers.recovery.restored_directory import WORK_DIR_PREFIX
+    from iarnet.data.backups.node_archive import WORK_DIR_PREFIX
 
     with report_file_errors(), TemporaryDirectory(prefix=WORK_DIR_PREFIX, dir=parent) as directory:
         yield Path(directory)

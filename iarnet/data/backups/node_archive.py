@@ -2,7 +2,7 @@
 
 import os
 import tarfile
-from collections.abc import AsyncIterator, Iterator
+from collections.abc import AsyncIterator, Iterator, Sequence
 from contextlib import ExitStack, asynccontextmanager, contextmanager
 from functools import partial
 from importlib.metadata import version
@@ -12,7 +12,7 @@ from typing import IO
 
 from sqlalchemy import make_url
 
-from iarnet.config.settings import LoadedSettings, Settings
+from iarnet.config.settings import Settings
 from iarnet.errors import BackupCorrupt, Conflict, NotFound
 from iarnet.models.base import Timestamp, Value
 from iarnet.secrets.encrypted_store import EncryptedSecretStore
@@ -24,6 +24,9 @@ from iarnet.store.snapshots import find_owner, load_snapshot, write_snapshot
 
 CONFIG_COPY = "config.restored.yaml"
 """The node's configuration file in a restored data directory. It is not loaded, because it may name old paths."""
+
+WORK_DIR_PREFIX = ".node-backup-"
+"""Starts the name of the temporary directory that a backup or a restore has in the data directory."""
 
 _MANIFEST, _STORE, _KEY = "manifest.json", "iarnet.db", "secrets.key"
 _NETWORK_FILES = ("network/node.key", "network/membership.json")
@@ -39,7 +42,7 @@ class NodeManifest(Value):
     created_at: Timestamp
 
 
-async def write_archive(loaded: LoadedSettings, file: Path, clock: Clock) -> NodeManifest:
+async def write_archive(settings: Settings, config_files: Sequence[Path], file: Path, clock: Clock) -> NodeManifest:
     """Write the archive of a node, which may be running. Temporary files are put next to `file`.
 
     Raises:
@@ -48,7 +51,7 @@ async def write_archive(loaded: LoadedSettings, file: Path, clock: Clock) -> Nod
         StoreUnavailable: The database does not respond.
         OSError: A file cannot be read or written.
     """
-    settings, snapshot, started_at = loaded.settings, file.with_name(_STORE), clock()
+    snapshot, started_at = file.with_name(_STORE), clock()
     owner = await _find_owner(settings.database_url)
     if owner is None or not settings.secrets.key_file.exists():
         where = str(settings.secrets.key_file) if owner else format_database_url(make_url(settings.database_url))
@@ -66,7 +69,7 @@ async def write_archive(loaded: LoadedSettings, file: Path, clock: Clock) -> Nod
         created_at=started_at,
     )
     file.with_name(_MANIFEST).write_text(manifest.model_dump_json(indent=1))
-    files = _locate_keys(settings) | ({CONFIG_COPY: loaded.config_files[0]} if loaded.config_files else {})
+    files = _locate_keys(settings) | ({CONFIG_COPY: config_files[0]} if config_files else {})
     with tarfile.open(file, "w", dereference=True) as archive:
         for name, path in {_MANIFEST: file.with_name(_MANIFEST), _STORE: snapshot, **files}.items():
             if path.exists():

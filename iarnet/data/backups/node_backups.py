@@ -1,15 +1,17 @@
 """The backups of nodes in a restic repository. Their tags describe them, because a restore has no store to ask."""
 
+import asyncio
 import hashlib
 from collections.abc import AsyncIterator, Sequence
 from contextlib import aclosing, suppress
+from dataclasses import replace
 from pathlib import Path
 
 from pydantic import ValidationError
 
 from iarnet.data.backups.node_archive import NodeManifest
 from iarnet.data.backups.restic import ResticRepository
-from iarnet.errors import InvalidInput, NotFound
+from iarnet.errors import InvalidInput, NotFound, WrongBackupKey
 from iarnet.models.backup import StoredStream
 from iarnet.models.base import Timestamp, Value
 
@@ -36,11 +38,33 @@ class NodeBackup(Value):
         return StoredStream(snapshot=self.id, path=_FILE_NAME, size_bytes=self.size_bytes, sha256=self.sha256)
 
 
+def locate_node_repository(target: ResticRepository, key: str) -> ResticRepository:
+    """Return the repository of a node's scheduled backups, which is a directory within that of a target.
+
+    Its name follows from the random key, so nodes can share a target, and a restore needs nothing else to find it.
+    """
+    name = f"node-{hashlib.sha256(key.encode()).hexdigest()[:12]}"
+    return replace(target, location=f"{target.location.rstrip('/')}/{name}", password=key)
+
+
+async def find_repository(given: ResticRepository) -> ResticRepository:
+    """Return the repository that a password opens: the given one, or the node's within it. Raises as `read_id`."""
+    try:
+        await given.read_id()
+    except (WrongBackupKey, NotFound):
+        with suppress(NotFound):
+            await (nested := locate_node_repository(given, given.password)).read_id()
+            return nested
+        raise
+    return given
+
+
 async def upload_backup(repository: ResticRepository, file: Path, manifest: NodeManifest) -> NodeBackup:
     """Store an archive, and read it back. Raises as `ResticRepository.write` and `ResticRepository.read`."""
     # The checksum is stored with the snapshot, so that one from an interrupted upload fails to verify.
     with file.open("rb") as content:
-        fields = {"sha256": hashlib.file_digest(content, "sha256").hexdigest(), "size_bytes": content.tell()}
+        digest = await asyncio.to_thread(hashlib.file_digest, content, "sha256")
+        fields = {"sha256": digest.hexdigest(), "size_bytes": content.tell()}
     fields |= manifest.model_dump(mode="json", exclude={"data_dir"})
     stored = await repository.write(_FILE_NAME, _read_file(file), [_TAG, *(f"{k}={v}" for k, v in fields.items())])
     backup = NodeBackup.model_validate({"id": stored.snapshot[:_ID_LENGTH], **fields})
@@ -83,6 +107,8 @@ def select_backup(backups: Sequence[NodeBackup], id: str) -> NodeBackup:
         InvalidInput: There is no ID, and the backups are those of several nodes.
     """
     found, hint = [each for each in backups if id in ("", each.id)], "List them with `iarnet node backups`."
+    if not backups:
+        hint = "For scheduled backups, use the key from `iarnet backups targets key TARGET --node`."
     if not found:
         raise NotFound(f"The repository has no backup {id or 'of a node'}.", where=id or "REPOSITORY", hint=hint)
     if len({(each.owner, each.node) for each in found}) > 1:

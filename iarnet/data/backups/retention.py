@@ -1,12 +1,21 @@
 """The choice of the scheduled backups that have expired. Pure."""
 
 from collections.abc import Iterable, Sequence
-from datetime import UTC
+from datetime import UTC, datetime
+from typing import Protocol
 
 from iarnet.models.backup import Backup
-from iarnet.models.backup_schedule import Retention
+from iarnet.models.backup_recurrence import Retention
 
 _KEPT_FAILURES = 5
+
+
+class _Dated(Protocol):
+    @property
+    def id(self) -> str: ...
+
+    @property
+    def created_at(self) -> datetime: ...
 
 
 def select_expired(backups: Iterable[Backup], retention: Retention) -> list[Backup]:
@@ -26,13 +35,14 @@ def select_expired(backups: Iterable[Backup], retention: Retention) -> list[Back
         usable = [b for b in scheduled if b.status in ("succeeded", "partial") and b.repository_id == repository_id]
         whole = [each for each in usable if each.status == "succeeded"]
         good = [each for each in whole if not each.fallbacks]
-        kept = {id for candidates in (good, whole, usable) for id in _select_kept(candidates, retention)}
+        kept = {id for candidates in (good, whole, usable) for id in select_kept(candidates, retention)}
         kept.update([each.id for each in whole if each.checked_at][:1])
         expired += [each for each in usable if each.id not in kept]
     return expired
 
 
-def _select_kept(newest_first: Sequence[Backup], retention: Retention) -> set[str]:
+def select_kept(newest_first: Sequence[_Dated], retention: Retention) -> set[str]:
+    """Return the IDs of the backups that any rule keeps."""
     kept = {each.id for each in newest_first[: retention.last]}
     for period, count in (("%Y-%m-%d", retention.daily), ("%G-%V", retention.weekly), ("%Y-%m", retention.monthly)):
         newest: dict[str, str] = {}

@@ -14,7 +14,7 @@ from iarnet.runtime.ssrf_guard import reject_metadata_addresses, resolve_host_ad
 from iarnet.secrets.base import SecretStore
 from iarnet.store.base import Store
 
-_KEY_LENGTH = 43  # 256 bits of letters and digits
+KEY_LENGTH = 43  # 256 bits of letters and digits
 _CONNECT_TIMEOUT_S = 15.0
 _PRIVATE_HINT = "Use a public address, or let an administrator of all projects add the target."
 
@@ -50,7 +50,7 @@ class BackupTargets:
         # Two processes that initialize one repository would leave it with two master keys.
         async with self._locks.setdefault(target.location, asyncio.Lock()):
             if not target.repository_id:
-                await self._secrets.ensure(target.key_secret, _KEY_LENGTH)
+                await self._secrets.ensure(target.key_secret, KEY_LENGTH)
             repository = await self._connect(target)
             found = await repository.open(create=not target.repository_id)
         _require_same_repository(target, found)

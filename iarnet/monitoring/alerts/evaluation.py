@@ -114,7 +114,10 @@ class _Evaluation:
 
     def _apply_event(self, event: AppEvent) -> None:
         if not event.app or is_task_app(event.app):
-            target = AlertTarget()
+            # Each target of the node's own backup has its own alert.
+            target = AlertTarget(
+                subject=str(event.data.get("target", "")) if event.kind.startswith("backup.") else ""
+            )
         elif project := self._observation.projects.get(event.app):
             # Each job has its own alert, so that the success of one does not hide the failure of another.
             job = str(event.data.get("job", "")) if event.kind.startswith("job.") else ""

@@ -5,7 +5,7 @@ from typing import Protocol
 
 from iarnet.models.backup import Backup, BackupStatus, Restore, VolumeLocation
 from iarnet.models.backup_schedule import BackupSchedule
-from iarnet.models.backup_target import BackupTarget
+from iarnet.models.backup_target import BackupTarget, NodeSchedule
 from iarnet.models.project import ProjectFilter
 
 
@@ -126,6 +126,12 @@ class BackupPolicyRepository(Protocol):
 
     async def set_repository_id(self, project: str, name: str, repository_id: str) -> None:
         """Record the repository of a target. Raises `NotFound`."""
+        ...
+
+    async def update_node_schedule(
+        self, project: str, name: str, change: Callable[[NodeSchedule | None], NodeSchedule | None]
+    ) -> None:
+        """Replace a target's `node_schedule` with the result of a pure function, atomically. Raises `NotFound`."""
         ...
 
     async def delete_target(self, project: str, name: str) -> None:

@@ -4,7 +4,8 @@ from datetime import timedelta
 
 from iarnet.data.backups.retention import select_expired
 from iarnet.models.backup import Backup
-from iarnet.models.backup_schedule import Retention, ScheduleSettings
+from iarnet.models.backup_recurrence import Retention
+from iarnet.models.backup_schedule import ScheduleSettings
 from tests.support.data.backups import MIDNIGHT, build_backup
 
 ONLY_LAST = Retention(last=1, daily=0, weekly=0)

@@ -20,7 +20,8 @@ import {
 import { BackupsHeader } from "./BackupsHeader";
 import { useT } from "./locales";
 import { type Schedule, schedulesQuery } from "./queries";
-import { RETENTION_RULES, ScheduleDialog } from "./ScheduleDialog";
+import { RETENTION_RULES } from "./RecurrenceFields";
+import { ScheduleDialog } from "./ScheduleDialog";
 
 /** List the backup schedules. */
 export default function SchedulesPage() {

@@ -117,11 +117,12 @@ export function AddTargetDialog({ onClose }: { onClose: () => void }) {
 }
 
 /** Reveal the password of a target's repository on request. */
-export function KeyDialog({ target, onClose }: { target: Target; onClose: () => void }) {
+export function KeyDialog({ target, ofNode, onClose }: { target: Target; ofNode?: boolean; onClose: () => void }) {
   const t = useT();
-  const cli = [...useProjectOption(target.project), "backups", "targets", "key", target.name];
+  const cli = [...useProjectOption(target.project), "backups", "targets", "key", target.name, !!ofNode && "--node"];
+  const path = `/api/v1/backup-targets/{target}/${ofNode ? "node-key" : "key"}` as const;
   const reveal = useMutation({
-    mutationFn: () => unwrap(api.POST("/api/v1/backup-targets/{target}/key", selectTarget(target))),
+    mutationFn: () => unwrap(api.POST(path, selectTarget(target))),
     gcTime: 0,
   });
   const footer = (
@@ -137,8 +138,8 @@ export function KeyDialog({ target, onClose }: { target: Target; onClose: () => 
       open
       size="sm"
       onOpenChange={onClose}
-      title={t("targets.keyOf", { name: target.name })}
-      description={t("targets.keyAdvice")}
+      title={t(ofNode ? "node.key" : "targets.keyOf", { name: target.name })}
+      description={t(ofNode ? "node.keyAdvice" : "targets.keyAdvice")}
       footer={footer}
     >
       {reveal.data ? <CodeBlock text={reveal.data.key} /> : <p className="text-[13px]">{t("targets.audited")}</p>}

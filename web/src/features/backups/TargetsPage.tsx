@@ -19,6 +19,7 @@ import {
 } from "@/components";
 import { BackupsHeader } from "./BackupsHeader";
 import { useT } from "./locales";
+import { NodeSchedule } from "./NodeSchedule";
 import { type Target, targetsQuery } from "./queries";
 import { AddTargetDialog, KeyDialog, RemoveTargetDialog } from "./TargetDialogs";
 
@@ -64,6 +65,7 @@ export default function TargetsPage() {
                   <Th>{t("targets.name")}</Th>
                   <Th>{t("targets.kind")}</Th>
                   <Th>{t("targets.location")}</Th>
+                  <Th>{t("node.title")}</Th>
                   <Th className="w-20">
                     <span className="sr-only">{t("actions")}</span>
                   </Th>
@@ -96,6 +98,7 @@ function TargetRow({ target, onOpen }: { target: Target; onOpen: (dialog: OpenDi
       </Td>
       <Td className="text-[13px] text-muted">{t(`targets.kinds.${target.kind}`)}</Td>
       <Td className="font-mono text-xs wrap-anywhere">{target.location}</Td>
+      <Td>{name !== "local" && <NodeSchedule target={target} />}</Td>
       <Td data-actions className="whitespace-nowrap text-right">
         <Can action="backup.manage_targets" project={project}>
           <IconButton size="sm" label={t("targets.keyOf", { name })} onClick={() => onOpen({ name: "key", target })}>

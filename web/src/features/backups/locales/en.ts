@@ -102,6 +102,16 @@ export const en = {
     effect: "This cannot be undone.",
     recordOnly: "The target is lost: delete only the record",
   },
+  node: {
+    title: "Node backup",
+    edit: "Back up the node to {{name}}",
+    effect: "The node’s store and keys are backed up now and on this schedule, with a key of their own.",
+    last: "Last backup:",
+    failed: "The latest attempt failed with {{code}}.",
+    key: "Key of the node’s backups in {{name}}",
+    keyAdvice:
+      "Keep it on another machine. A restore needs it, and with the backups it gives full control of the node.",
+  },
   schedules: {
     title: "Schedules",
     description:

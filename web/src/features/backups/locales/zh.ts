@@ -103,6 +103,15 @@ export const zh: Translation<typeof en> = {
     effect: "此操作无法撤销。",
     recordOnly: "备份目标已丢失：仅删除记录",
   },
+  node: {
+    title: "节点备份",
+    edit: "将节点备份到 {{name}}",
+    effect: "立即并按此计划备份节点的存储和密钥，备份使用独立的密钥加密。",
+    last: "上次备份：",
+    failed: "最近一次尝试失败：{{code}}。",
+    key: "{{name}} 中节点备份的密钥",
+    keyAdvice: "请将其保存在另一台机器上。恢复时需要此密钥；持有密钥和备份即可完全控制节点。",
+  },
   schedules: {
     title: "备份计划",
     description: "默认情况下，有数据的托管资源每晚备份一次，应用则没有备份计划。",
