@@ -13,6 +13,7 @@ from api.runs.starter import RunAccepted, WorkflowStarter
 from iarnet.apps.recreation.resources import create_resource_like
 from iarnet.data.backups.backup_plan import plan_backup
 from iarnet.data.backups.bound_resources import describe_kept_resources, list_resource_backups, plan_resource_backups
+from iarnet.data.backups.coverage import MissingBackup, list_missing_backups
 from iarnet.data.backups.inventory import load_data_instances
 from iarnet.data.backups.plans import build_backup, check_restore
 from iarnet.data.backups.restore_plan import plan_start
@@ -67,6 +68,12 @@ class BackupList(Value):
     backups: list[Backup]
 
 
+class MissingBackupList(Value):
+    """The data without a backup: first that of the application, then that of its bound resources."""
+
+    missing_backups: list[MissingBackup]
+
+
 class RestoreList(Value):
     """Restores and verifications, newest first."""
 
@@ -109,6 +116,18 @@ class RestoreOptions(Value):
 async def list_backups(context: ContextDep, projects: VisibleProjectsDep, app: AppName | None = None) -> BackupList:
     """Return all backups, or those of one application or resource, including deleted ones."""
     return BackupList(backups=await context.store.backups.list_backups(projects, app=app))
+
+
+@router.get(
+    "/apps/{app}/missing-backups",
+    operation_id="listMissingBackups",
+    summary="List data that has no backup",
+    responses=error_responses(NotFound),
+    dependencies=[require("app.read", "app")],
+)
+async def list_missing(app: AppName, context: ContextDep) -> MissingBackupList:
+    """Return the volumes and bound resources that no usable backup holds, except external ones and a preview's."""
+    return MissingBackupList(missing_backups=await list_missing_backups(context.store, context.resource_catalog, app))
 
 
 @router.post(

@@ -19,7 +19,9 @@ class SqlInstallationRepository:
 
     async def get_or_create_owner(self, proposed: str) -> str:
         """Insert `proposed` if the table is empty, and return the stored owner."""
-        return await self._database.write(lambda connection: _get_or_create_owner(connection, proposed))
+        # Reading first lets `iarnet status` work on a database that is read-only or busy.
+        stored: str | None = await self._database.read(lambda c: c.scalar(select(installation.c.owner)))
+        return stored or await self._database.write(lambda connection: _get_or_create_owner(connection, proposed))
 
     async def get_restore_time(self) -> datetime | None:
         """Read the time that `mark_restored` has stored."""

@@ -153,13 +153,15 @@ def show_status(
     found = session.client.get("apps", app)
     domains = session.client.get("communication", "domains", app=app)["domains"]
     usage = session.client.get("apps", app, "usage")
+    missing = session.client.get("apps", app, "missing-backups")["missing_backups"]
     if session.output.json:
-        return session.output.print_json(found | {"domains": domains, "usage": usage})
+        return session.output.print_json(found | {"domains": domains, "usage": usage, "missing_backups": missing})
     _print_status_header(session, found)
     _print_overload(session, [found])
     _print_components(session, found["components"], usage["instances"])
     _print_domains(session, domains)
     _print_warnings(session, found["warnings"])
+    _print_missing_backups(session, missing)
     _print_deployment_problems(session, app, found["deployment"] or {})
     return None
 
@@ -244,6 +246,16 @@ def _print_overload(session: CliSession, apps: list[dict[str, Any]]) -> None:
             "warning: The node is overloaded: it waits for CPU time, so changes and failure detection are slow. "
             "Reduce the load on its machine, or raise its CPU limit.",
             style="yellow",
+        )
+
+
+def _print_missing_backups(session: CliSession, missing: list[dict[str, Any]]) -> None:
+    for each in missing:
+        name = each["name"]
+        data = f"the resource {name}" if each["is_resource"] else f"the data in {', '.join(each['volumes'])}"
+        schedule = "" if each["is_scheduled"] else f", and `iarnet backups schedule {name}` for daily ones"
+        session.output.print_text(
+            f"warning: There is no backup of {data}. Run `iarnet backups create {name}`{schedule}.", style="yellow"
         )
 
 

@@ -60,7 +60,7 @@ def _plan_group(holders: Sequence[DataInstance]) -> SourceGroup:
         instance = holder.instance
         source = PartSource(component=instance.component, instance=instance.name, provider_id=instance.provider_id)
         if holder.commands and holder.is_running:
-            dumps.append(source.model_copy(update={"covers": _list_covered(holder, holder.commands.paths)}))
+            dumps.append(source.model_copy(update={"covers": list_covered_volumes(holder, holder.commands.paths)}))
         for key in holder.keys:
             if volumes.setdefault(key, source.model_copy(update={"volume": key})).provider_id != source.provider_id:
                 hint = "Keep the component on one provider, or leave it out with --component."
@@ -68,7 +68,7 @@ def _plan_group(holders: Sequence[DataInstance]) -> SourceGroup:
     return SourceGroup(dumps=tuple(dumps), volumes=tuple(volumes.values()))
 
 
-def _list_covered(holder: DataInstance, data_paths: Sequence[str]) -> tuple[str, ...]:
+def list_covered_volumes(holder: DataInstance, data_paths: Sequence[str]) -> tuple[str, ...]:
     """Return the volumes that need no copy besides the dump: those of the image, of its data, and single files."""
 
     def holds_data(path: PurePosixPath) -> bool:

@@ -14,6 +14,7 @@ import {
   RelativeTime,
 } from "@/components";
 import { ComponentGraph, formatStackName } from "@/components/graph";
+import { MissingBackups } from "@/features/backups/MissingBackups";
 import { PushCard } from "@/features/push/PushCard";
 import { formatCommit } from "@/lib/format";
 import { useQueryParam } from "@/lib/hooks";
@@ -39,6 +40,7 @@ export default function OverviewTab() {
   }));
   return (
     <Page>
+      <MissingBackups app={app.name} version={`${app.revision} ${app.status}`} />
       <div className="grid gap-4 xl:grid-cols-[minmax(0,1fr)_22rem]">
         <Card className="flex flex-col overflow-hidden">
           <CardHeader title={t("overview.graph")} />

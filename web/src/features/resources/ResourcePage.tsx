@@ -21,6 +21,7 @@ import {
   StatusBadge,
 } from "@/components";
 import { BackupsCard } from "@/features/backups/BackupsCard";
+import { MissingBackups } from "@/features/backups/MissingBackups";
 import { BindingsCard } from "./BindingsCard";
 import { DeleteResourceDialog, RotateDialog, SettingsDialog } from "./ChangeDialogs";
 import { useT } from "./locales";
@@ -76,6 +77,9 @@ function ResourceDetails({ resource }: { resource: Resource }) {
       <RunNotices />
       {message && <Alert tone={isFaulty ? "danger" : "info"} title={<InlineCode text={message} />} />}
       {resource.is_configured && <Alert title={<InlineCode text={t("configured")} />} />}
+      {type?.has_data && ["ready", "unhealthy", "stopped"].includes(status) && (
+        <MissingBackups app={id} version={status} />
+      )}
       <div className="flex flex-col gap-4 lg:flex-row lg:*:flex-1">
         <FactsCard resource={resource} />
         {settings.length > 0 && (

@@ -102,6 +102,12 @@ export const en = {
     effect: "This cannot be undone.",
     recordOnly: "The target is lost: delete only the record",
   },
+  missing: {
+    resource: "The resource {{name}} has no backup",
+    volumes: "Volumes without a backup: {{names}}",
+    scheduled: "The schedule has not saved this data yet.",
+    unscheduled: "For regular backups, add a schedule on the Backups page.",
+  },
   node: {
     title: "Node backup",
     edit: "Back up the node to {{name}}",

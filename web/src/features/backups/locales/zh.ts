@@ -103,6 +103,12 @@ export const zh: Translation<typeof en> = {
     effect: "此操作无法撤销。",
     recordOnly: "备份目标已丢失：仅删除记录",
   },
+  missing: {
+    resource: "资源 {{name}} 没有备份",
+    volumes: "没有备份的卷：{{names}}",
+    scheduled: "备份计划尚未保存这些数据。",
+    unscheduled: "如需定期备份，请在“备份”页面添加计划。",
+  },
   node: {
     title: "节点备份",
     edit: "将节点备份到 {{name}}",
