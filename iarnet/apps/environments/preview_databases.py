@@ -101,10 +101,11 @@ def _require_template(source: ManagedResource, environment: Environment) -> None
 
 
 async def _select_backup(store: Store, source: ManagedResource, app: str) -> Backup:
-    for backup in await store.backups.list_backups(frozenset({source.project}), app=source.name, status="succeeded"):
+    """Return the latest backup. The files of a failed server may be damaged, so they are the last choice."""
+    backups = await store.backups.list_backups(frozenset({source.project}), app=source.name, status="succeeded")
+    for backup in sorted(backups, key=lambda each: bool(each.fallbacks)):
         # An older one is that of a deleted resource with this name. One from before a restore has the rejected data.
-        is_current = backup.created_at >= source.created_at and backup.cause != "restore"
-        if is_current and all(part.is_consistent for part in backup.parts):
+        if backup.created_at >= source.created_at and backup.cause != "restore":
             return backup
     hint = f"Run `iarnet backups create {source.name}`, then `iarnet deploy {app}`."
     raise NotFound(f"{source.name} has no backup from which {app} could get its data.", where=source.name, hint=hint)

@@ -39,14 +39,14 @@ def test_a_preview_has_its_own_copy_of_the_data_until_it_ends(node: NodeProcess,
 
     require_restic()
     client = worker("web", image="postgres:15", resources="{memory: 64Mi}", stop_grace_period="0s")
-    source, preview = application(repositories / "till", client), "till-br-next"
+    source, preview = application(repositories / "cashbox", client), "cashbox-br-next"
     node.ok("resources", "create", "postgres", "sales")
-    node.ok("deploy", source.url, "--name", "till")
-    node.ok("resources", "bind", "sales", "till", "--prefix", "SHOP_")
-    query("till", "CREATE TABLE orders AS SELECT 1 AS id")
+    node.ok("deploy", source.url, "--name", "cashbox")
+    node.ok("resources", "bind", "sales", "cashbox", "--prefix", "SHOP_")
+    query("cashbox", "CREATE TABLE orders AS SELECT 1 AS id")
     commit_page(source, "next", "one")
-    node.ok("previews", "configure", "till", "--databases", "backup")
-    assert "sales has no backup" in node.cli("previews", "create", "till", "next").err
+    node.ok("previews", "configure", "cashbox", "--databases", "backup")
+    assert "sales has no backup" in node.cli("previews", "create", "cashbox", "next").err
     node.ok("backups", "create", "sales")
 
     (node.directory / "preview.databases_created").touch()
@@ -56,16 +56,16 @@ def test_a_preview_has_its_own_copy_of_the_data_until_it_ends(node: NodeProcess,
     until(lambda: node.api("GET", f"/api/v1/apps/{preview}").json()["status"] != "deploying", "it runs", WITHIN_S)
     query(preview, "INSERT INTO orders VALUES (2)")
     source.write("index.html", "two").commit()
-    node.ok("previews", "create", "till", "next")
-    assert [query(app, "SELECT sum(id) FROM orders") for app in ("till", preview)] == ["1", "3"]
-    assert len({run_shell(node, app, "printenv SHOP_PGPASSWORD") for app in ("till", preview)}) == 2
+    node.ok("previews", "create", "cashbox", "next")
+    assert [query(app, "SELECT sum(id) FROM orders") for app in ("cashbox", preview)] == ["1", "3"]
+    assert len({run_shell(node, app, "printenv SHOP_PGPASSWORD") for app in ("cashbox", preview)}) == 2
     (database,) = list_databases(node, preview)
     scheduled = {each["app"] for each in node.ok("backups", "schedules", "--json").json["schedules"]}
     assert scheduled & {"sales", database} == {"sales"}
 
     node.ok("previews", "extend", preview, "1s")
     wait_until_deleted(node, database)
-    assert query("till", "SELECT sum(id) FROM orders") == "1"
+    assert query("cashbox", "SELECT sum(id) FROM orders") == "1"
 
 
 def test_an_empty_resource_counts_toward_the_quota_and_ends_with_its_preview(

@@ -112,6 +112,7 @@ async def test_only_a_good_backup_of_this_resource_is_used(shop: ApiContext) -> 
     with pytest.raises(NotFound, match="main has no backup"):
         await create(shop)
     await shop.store.backups.add(build_backup(4, app="main", created_at=now))
+    await shop.store.backups.add(build_backup(6, app="main", created_at=now + 2 * hour, fallbacks=["server"]))
     latest = await shop.store.backups.add(build_backup(5, app="main", created_at=now + hour))
     assert [each.backup_id for each in await create(shop)] == [latest.id]
 
