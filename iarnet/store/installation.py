@@ -21,7 +21,9 @@ class SqlInstallationRepository:
         """Insert `proposed` if the table is empty, and return the stored owner."""
         # Reading first lets `iarnet status` work on a database that is read-only or busy.
         stored: str | None = await self._database.read(lambda c: c.scalar(select(installation.c.owner)))
-        return stored or await self._database.write(lambda connection: _get_or_create_owner(connection, proposed))
+        if stored is not None:
+            return stored
+        return await self._database.write(lambda connection: _get_or_create_owner(connection, proposed))
 
     async def get_restore_time(self) -> datetime | None:
         """Read the time that `mark_restored` has stored."""

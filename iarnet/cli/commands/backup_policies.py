@@ -98,7 +98,7 @@ def list_schedules(ctx: typer.Context) -> None:
 def set_schedule(
     ctx: typer.Context,
     name: Annotated[
-        str, typer.Argument(metavar="[NAME]", help="An application or a resource.", show_default=False)
+        str, typer.Argument(metavar="NAME", help="An application or a resource.", show_default=False)
     ] = "",
     node: _NodeOption = False,
     every: Annotated[int | None, typer.Option(metavar="HOURS", help="Hours between backups; at first 24.")] = None,

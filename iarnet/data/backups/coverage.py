@@ -21,7 +21,7 @@ class MissingBackup(Value):
 
 
 async def list_missing_backups(store: Store, catalog: ResourceCatalog, app: str) -> list[MissingBackup]:
-    """Return what lacks a backup, of an application and of its bound resources. Raises `NotFound`.
+    """Return the data without a backup, of an application and of its bound resources. Raises `NotFound`.
 
     The data of previews is disposable, and IARNet cannot know the backups of external resources. Neither is listed.
     """

@@ -94,3 +94,17 @@ def test_an_empty_resource_counts_toward_the_quota_and_ends_with_its_preview(
     node.ok("delete", "album", "--yes")
     wait_until_deleted(node, database)
     assert run_shell(node, "photos", "ls /data", "server") == "private"
+
+
+def test_an_external_resource_is_refused_until_it_has_a_substitute(node: NodeProcess, repositories: Path) -> None:
+    source, preview = application(repositories / "tenant", worker("web", stop_grace_period="0s")), "tenant-br-main"
+    for name in ("hosted", "sandbox"):
+        body = {"id": name, "type": "external", "url": f"postgresql://app@{name}.invalid/app"}
+        node.api("POST", "/api/v1/resources", body).raise_for_status()
+    node.ok("deploy", source.url, "--name", "tenant")
+    node.ok("resources", "bind", "hosted", "tenant")
+    node.ok("previews", "configure", "tenant", "--databases", "empty")
+    assert "hosted runs outside IARNet" in node.cli("previews", "create", "tenant", "main").err
+    node.ok("resources", "bind", "sandbox", preview)
+    node.ok("deploy", preview)
+    assert run_shell(node, preview, "printenv PGHOST") == "sandbox.invalid"
