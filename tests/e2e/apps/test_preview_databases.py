@@ -11,6 +11,7 @@ from tests.support.data.backups import require_restic
 from tests.support.node.busybox import application, worker
 from tests.support.node.engine import list_engine_objects
 from tests.support.node.harness import NodeProcess, run_node, until
+from tests.support.node.repository import Repository
 
 pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow, pytest.mark.timeout(600)]
 
@@ -20,6 +21,23 @@ def node(tmp_path_factory: pytest.TempPathFactory, docker_url: str) -> Iterator[
     directory = tmp_path_factory.mktemp("node")
     with run_node(directory, docker_url, IARNET_FAULTS=str(directory)) as made:
         yield made
+
+
+def query(node: NodeProcess, app: str, statement: str) -> str:
+    return run_shell(node, app, f'psql "$SHOP_DATABASE_URL" -Atqc "{statement}"')
+
+
+def deploy_cashbox(node: NodeProcess, repositories: Path) -> Repository:
+    require_restic()
+    client = worker("web", image="postgres:15", resources="{memory: 64Mi}", stop_grace_period="0s")
+    source = application(repositories / "cashbox", client)
+    node.ok("resources", "create", "postgres", "sales")
+    node.ok("deploy", source.url, "--name", "cashbox")
+    node.ok("resources", "bind", "sales", "cashbox", "--prefix", "SHOP_")
+    query(node, "cashbox", "CREATE TABLE orders AS SELECT 1 AS id")
+    commit_page(source, "next", "one")
+    node.ok("previews", "configure", "cashbox", "--databases", "backup")
+    return source
 
 
 def list_databases(node: NodeProcess, preview: str) -> list[str]:
@@ -34,18 +52,7 @@ def wait_until_deleted(node: NodeProcess, database: str) -> None:
 
 
 def test_a_preview_has_its_own_copy_of_the_data_until_it_ends(node: NodeProcess, repositories: Path) -> None:
-    def query(app: str, statement: str) -> str:
-        return run_shell(node, app, f'psql "$SHOP_DATABASE_URL" -Atqc "{statement}"')
-
-    require_restic()
-    client = worker("web", image="postgres:15", resources="{memory: 64Mi}", stop_grace_period="0s")
-    source, preview = application(repositories / "cashbox", client), "cashbox-br-next"
-    node.ok("resources", "create", "postgres", "sales")
-    node.ok("deploy", source.url, "--name", "cashbox")
-    node.ok("resources", "bind", "sales", "cashbox", "--prefix", "SHOP_")
-    query("cashbox", "CREATE TABLE orders AS SELECT 1 AS id")
-    commit_page(source, "next", "one")
-    node.ok("previews", "configure", "cashbox", "--databases", "backup")
+    source, preview = deploy_cashbox(node, repositories), "cashbox-br-next"
     assert "sales has no backup" in node.cli("previews", "create", "cashbox", "next").err
     node.ok("backups", "create", "sales")
 
@@ -54,10 +61,10 @@ def test_a_preview_has_its_own_copy_of_the_data_until_it_ends(node: NodeProcess,
     until(lambda: node.is_dead, "the node is killed", WITHIN_S)
     node.up()
     until(lambda: node.api("GET", f"/api/v1/apps/{preview}").json()["status"] != "deploying", "it runs", WITHIN_S)
-    query(preview, "INSERT INTO orders VALUES (2)")
+    query(node, preview, "INSERT INTO orders VALUES (2)")
     source.write("index.html", "two").commit()
     node.ok("previews", "create", "cashbox", "next")
-    assert [query(app, "SELECT sum(id) FROM orders") for app in ("cashbox", preview)] == ["1", "3"]
+    assert [query(node, app, "SELECT sum(id) FROM orders") for app in ("cashbox", preview)] == ["1", "3"]
     assert len({run_shell(node, app, "printenv SHOP_PGPASSWORD") for app in ("cashbox", preview)}) == 2
     (database,) = list_databases(node, preview)
     scheduled = {each["app"] for each in node.ok("backups", "schedules", "--json").json["schedules"]}
@@ -65,7 +72,7 @@ def test_a_preview_has_its_own_copy_of_the_data_until_it_ends(node: NodeProcess,
 
     node.ok("previews", "extend", preview, "1s")
     wait_until_deleted(node, database)
-    assert query("cashbox", "SELECT sum(id) FROM orders") == "1"
+    assert query(node, "cashbox", "SELECT sum(id) FROM orders") == "1"
 
 
 def test_an_empty_resource_counts_toward_the_quota_and_ends_with_its_preview(
@@ -107,4 +114,4 @@ def test_an_external_resource_is_refused_until_it_has_a_substitute(node: NodePro
     assert "hosted runs outside IARNet" in node.cli("previews", "create", "tenant", "main").err
     node.ok("resources", "bind", "sandbox", preview)
     node.ok("deploy", preview)
-    assert run_shell(node, preview, "printenv PGHOST") == "sandbox.invalid"
+    assert run_shell(node, preview, "echo $PGHOST") == "sandbox.invalid"
