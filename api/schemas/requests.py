@@ -37,6 +37,7 @@ OverrideKey = Annotated[
         pattern=r"^\*\.rollout\.[a-z_]{1,40}$|^[a-z0-9]([a-z0-9-]{0,38}[a-z0-9])?"
         r"\.(env\.[A-Za-z_][A-Za-z0-9_.-]{0,255}|file\.[A-Za-z0-9][A-Za-z0-9_.-]{0,127}|"
         r"build\.[A-Za-z_][A-Za-z0-9_.-]{0,255}|"
+        r"volumes\.[a-z0-9][a-z0-9_-]{0,62}|"
         r"schedules\.[a-z0-9]([a-z0-9-]{0,38}[a-z0-9])?\.[a-z]{1,40}|"
         r"needs\.[a-z0-9]([a-z0-9-]{0,38}[a-z0-9])?|((health|limits|ejection|placement|rollout)\.)?[a-z_]{1,40})$"
     ),

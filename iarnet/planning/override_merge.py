@@ -2,7 +2,7 @@
 
 from collections.abc import Mapping
 
-from iarnet.models.app import AppOverrides
+from iarnet.models.app import AppOverrides, Revision
 from iarnet.models.variables import get_analysis_variables
 from iarnet.models.workflow_io import AnalyzeRequest, ChangeRequest
 
@@ -30,6 +30,13 @@ def merge_overrides(overrides: AppOverrides, request: ChangeRequest) -> AppOverr
 def get_requested_variables(overrides: AppOverrides, request: AnalyzeRequest) -> dict[str, str]:
     """Return the application variables of an analysis: the stored ones, changed by the request."""
     return get_analysis_variables(merge_overrides(overrides, ChangeRequest(**request.model_dump())))
+
+
+def with_added_volumes(request: ChangeRequest, stored: AppOverrides, target: Revision) -> ChangeRequest:
+    """Return a rollback extended by the volumes that overrides have added since its target, so their files stay."""
+    prefixes = tuple(f"{component.name}.volumes." for component in target.components)
+    added = {k: v for k, v in stored.values.items() if k.startswith(prefixes) and k not in target.settings.values}
+    return request.model_copy(update={"settings": added | request.settings})
 
 
 def with_pending_overrides(request: ChangeRequest, stored: AppOverrides) -> ChangeRequest:

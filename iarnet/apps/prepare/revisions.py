@@ -44,7 +44,7 @@ from iarnet.planning.desired_state import (
     validate_component,
 )
 from iarnet.planning.inheritance import remove_unmatched_overrides
-from iarnet.planning.override_merge import merge_overrides, with_pending_overrides
+from iarnet.planning.override_merge import merge_overrides, with_added_volumes, with_pending_overrides
 from iarnet.planning.partial_deploy import build_partial_revision, validate_skipped_overrides
 from iarnet.planning.plan_notes import describe_proxied_services
 from iarnet.planning.port_discovery import check_declared_ports, list_portless_components, select_discovery_modes
@@ -199,7 +199,9 @@ class RevisionResolver:
             return await self._resolve_autoscaled(app, prepare)
         if request.revision is not None and request.cause in _STARTING_CAUSES:
             request = with_pending_overrides(request, app.settings)
-            prepare = prepare.model_copy(update={"request": request})
+        elif request.revision is not None and request.cause == "rollback" and not prepare.compensation:
+            request = with_added_volumes(request, app.settings, await self._load(app, request.revision))
+        prepare = prepare.model_copy(update={"request": request})
         if request.revision is not None and await self._is_unchanged(app, prepare, request.revision):
             stored = await self._load(app, request.revision)
             revision = await self._keep_autoscaled_replicas(app, prepare, stored)
