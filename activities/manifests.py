@@ -43,6 +43,7 @@ class ManifestActivities:
         """Describe a backup in its target, with the result that it has or will get, unless that is `failed`."""
         async with auto_heartbeat(), self._locks.get(finish.id):
             backups = self._store.backups
+            await self._writer.note_omissions(await backups.get(finish.id))
             backup = await conclude_backup(self._store, await backups.get(finish.id), finish.failure, self._clock())
             if backup.status in ("succeeded", "partial") and not backup.manifest:
                 snapshot = await self._manifests.write(backup, await self._writer.open_target(backup))

@@ -30,7 +30,8 @@ class DataInstance:
         spec: For a deleted application, it has only the volume, and no image.
         commands: Set if it is its component's only instance, and its type has them.
         is_server: It stores data for others, so it can run in isolation, and its files are consistent only at rest.
-        rotate: For a resource whose files hold its password, the command that sets it.
+        rotate: For a server whose files hold its password, the command that sets the one in its environment. It
+            waits for a line on stdin.
         has_failed: It has crashed or did not start, so its data may be damaged.
     """
 
@@ -199,4 +200,11 @@ def _classify(holder: DataInstance, found: Sequence[DataInstance], resource: Res
     # A worker with a database's image is usually a client, such as a script that runs `psql`.
     is_server = not resource.binding.mount if resource else spec.kind in _SERVER_KINDS
     commands = kind.backup if kind and is_single and (resource or is_server) else None
-    return replace(holder, commands=commands, is_server=is_server, rotate=resource.rotate if resource else None)
+    rotate = _build_rotation(kind, spec) if kind and commands else None
+    return replace(holder, commands=commands, is_server=is_server, rotate=rotate)
+
+
+def _build_rotation(kind: ResourceType, spec: InstanceSpec) -> tuple[str, ...] | None:
+    names = kind.component.get("secrets")
+    name = next((env.name for env in spec.env if env.is_set and isinstance(names, dict) and env.name in names), None)
+    return ("sh", "-c", 'read -r _; printenv "$0" | "$@"', name, *kind.rotate) if name and kind.rotate else None

@@ -30,13 +30,12 @@ from iarnet.models.backup_target import NO_TARGET
 from iarnet.models.change_lock import change_workflow_id
 from iarnet.models.component import EnvVar, HealthCheck
 from iarnet.models.instance import InstanceSpec
-from iarnet.models.resource_type import PASSWORD_SECRET
 from iarnet.models.volume import VolumeRecord
 from iarnet.models.volume_helper import HelperVolume, SqliteReport, VolumeHelper
 from iarnet.providers.base import ImageSource, Provider, Providers
 from iarnet.providers.capabilities import deliver_image, get_image_store, list_spec_volume_paths, require_exec
 from iarnet.runtime import fault_injection
-from iarnet.secrets.base import SecretStore, app_secret_prefix
+from iarnet.secrets.base import SecretStore
 from iarnet.store.base import Store
 from iarnet.traffic.firewall.controller import FirewallController
 
@@ -107,7 +106,7 @@ class Restorer:
         if backup.status == "partial":
             notes.append(f"Backup {backup.id} is partial. {backup.failure.message if backup.failure else ''}".strip())
         check = RestoreCheck(component=unit.component, level=level)
-        await self._record_check(restore, check, (*notes, *_list_notes(holder, parts)))
+        await self._record_check(restore, check, (*notes, *_list_notes(restore, holder, parts)))
         return [] if restore.verify_only else await self._list_staged(restore, holder, paths, parts)
 
     async def plan_replacement(self, restore: Restore, staged: Sequence[StagedVolume]) -> ReplacementPlan:
@@ -301,7 +300,7 @@ class Restorer:
                 is_loaded = True
                 await provider.wait_ready(spec, "healthy", await provider.restart(spec.name))
             elif holder.rotate and _has_other_secrets(holder, parts):
-                await self._set_password(provider, spec, holder.rotate)
+                await self._set_password(restore, holder, spec)
             await _stop_cleanly(provider, spec)
         except InstanceFailed as error:
             await self.attach_logs(error, provider, spec)
@@ -320,15 +319,20 @@ class Restorer:
             ) from error
         await self.helpers.remove(helper)
 
-    async def _set_password(self, provider: Provider, spec: InstanceSpec, command: Sequence[str]) -> None:
-        """Replace the password in restored files with the one that the resource's clients have now."""
+    async def _set_password(self, restore: Restore, holder: DataInstance, spec: InstanceSpec) -> None:
+        """Replace the password in the files of a scratch instance with the one that the clients have now."""
 
-        async def read_password() -> AsyncIterator[bytes]:
-            yield f"{await self.secrets.get(f'{app_secret_prefix(spec.app)}/{PASSWORD_SECRET}')}\n".encode()
+        async def send_line() -> AsyncIterator[bytes]:
+            yield b"\n"
 
+        runner = require_exec(self.providers.get(holder.instance.provider_id))
         try:
-            await load_dump(require_exec(provider), spec, command, read_password())
+            await load_dump(runner, spec, holder.rotate or (), send_line())
         except BackupError as error:
+            # The command may not suit a server that its user has configured, whose password may well be the same.
+            if not await self.store.resources.find(spec.app):
+                await self.add_note(restore, _describe_old_passwords(restore, holder))
+                return
             message = f"The files in the backup have another password than {spec.app}, and it cannot be changed."
             hint = "Restore a backup that holds a dump, or read this one with restic."
             raise BackupError(message, where=spec.app, hint=hint, log=error.log) from error
@@ -396,10 +400,17 @@ def _has_other_secrets(holder: DataInstance, parts: Sequence[BackupPart]) -> boo
     return any(part.secret_versions != holder.spec.secret_versions for part in parts)
 
 
-def _list_notes(holder: DataInstance, parts: Sequence[BackupPart]) -> list[str]:
+def _describe_old_passwords(restore: Restore, holder: DataInstance) -> str:
+    return (
+        f"The files of {holder.spec.component} hold the passwords from the time of the backup. If it refuses its "
+        f"clients, create a copy that has those, with `iarnet backups restore {restore.backup_id} --as NEW_NAME`."
+    )
+
+
+def _list_notes(restore: Restore, holder: DataInstance, parts: Sequence[BackupPart]) -> list[str]:
     files = [part for part in parts if part.volume]
     notes = [f"Files in {part.volume} changed while the backup was made." for part in files if not part.is_consistent]
     # The types without a dump command take their password from the environment at every start.
     if holder.commands and not holder.rotate and len(files) == len(parts) and _has_other_secrets(holder, files):
-        notes.append(f"The files of {holder.spec.component} hold the passwords from the time of the backup.")
+        notes.append(_describe_old_passwords(restore, holder))
     return notes

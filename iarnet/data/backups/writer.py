@@ -2,9 +2,11 @@
 
 from collections.abc import AsyncGenerator, AsyncIterable, Callable
 from contextlib import aclosing
+from functools import reduce
 
 from iarnet.data.backups.dumps import stream_dump
 from iarnet.data.backups.inventory import DataInstance, load_data_instances
+from iarnet.data.backups.omissions import describe_omissions
 from iarnet.data.backups.restic import ResticRepository
 from iarnet.data.backups.targets import BackupTargets
 from iarnet.data.resources.catalog import ResourceCatalog
@@ -90,6 +92,13 @@ class BackupWriter:
         ):
             part = await write_part(repository, backup, source, holder, data)
         await self._store.backups.update(backup.id, lambda stored: stored.with_parts(part))
+
+    async def note_omissions(self, backup: Backup) -> None:
+        """Add a warning to the running backup of an application for each kind of its data that no backup holds."""
+        if backup.status == "running" and not backup.resource:
+            holders = await load_data_instances(self._store, self._catalog, backup.app)
+            notes = await describe_omissions(self._store, self._providers, backup.app, holders)
+            await self._store.backups.update(backup.id, lambda stored: reduce(Backup.with_note, notes, stored))
 
     async def _dump(self, holder: DataInstance, errors: list[IarnetError]) -> AsyncGenerator[bytes, None]:
         """Stream a dump. Its error is also appended to `errors`, which tells it from one of the target."""

@@ -4,7 +4,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.node.harness import NodeProcess, until
+from tests.support.data.backups import require_restic
+from tests.support.node.harness import NodeProcess, run_node, until
 from tests.support.node.repository import repository
 
 pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
@@ -38,3 +39,23 @@ def test_rows_survive_deployment_and_stop(running: NodeProcess, repositories: Pa
     running.ok("stop", "books")
     running.ok("start", "books")
     assert query("SELECT amount FROM entries") == "42"
+
+
+@pytest.mark.slow
+def test_restored_files_get_the_current_generated_password(tmp_path: Path, docker_url: str) -> None:
+    def query(sql: str) -> str:
+        script = 'PGPASSWORD="$POSTGRES_PASSWORD" psql -h "$HOSTNAME" -U postgres -Atc "$0"'
+        return node.ok("exec", "regenerated", "db", "--", "sh", "-c", script, sql).out.strip()
+
+    require_restic()
+    compose = 'services: {db: {image: "postgres:15", environment: {POSTGRES_PASSWORD: "${DB_PASSWORD}"}}}'
+    source = repository(tmp_path / "regenerated", compose_DOT_yaml=compose)
+    with run_node(tmp_path / "node", docker_url) as node:
+        node.ok("deploy", source.url, "--name", "regenerated")
+        query("CREATE TABLE kept AS SELECT 7")
+        node.ok("stop", "regenerated")
+        backup = node.ok("--json", "backups", "create", "regenerated").json
+        node.ok("delete", "regenerated", "--yes", "--delete-data")
+        node.ok("deploy", source.url, "--name", "regenerated")
+        assert node.ok("--json", "backups", "restore", backup["id"], "--yes").json["notes"] == []
+        assert query("TABLE kept") == "7"

@@ -13,6 +13,7 @@ import docker
 import httpx
 import pytest
 
+from tests.support.data.backups import require_restic
 from tests.support.node.busybox import application, worker
 from tests.support.node.engine import list_engine_objects
 from tests.support.node.harness import NodeProcess, run_node, until
@@ -83,8 +84,21 @@ def test_uploads_survive_a_deployment(node: NodeProcess, repositories: Path) -> 
     source.write("uploads/later", "x").commit()
     assert "outside its volumes" not in node.ok("deploy", app).out
     assert upload("first") == ["committed", "first", "later", "second.log", "third"]
+    node.ok("rollback", app, "--revision", "r1")
+    assert upload("first") == ["committed", "first", "second.log", "third"]
     node.ok("delete", app, "--yes", "--delete-data")
     assert list_saved(node, app) == []
+
+
+def test_backup_names_the_data_that_it_leaves_out(node: NodeProcess, repositories: Path) -> None:
+    require_restic()
+    app, source = f"gaps-{node.name}", application(repositories / "gaps", worker("main", volumes="{data: /data}"))
+    node.ok("deploy", source.url, "--name", app, "--set", "main.volumes.old=/old")
+    node.ok("deploy", app, "--set", "main.volumes.old=", "--orphan-volumes")
+    run_script(node, app, "mkdir -p /home; echo note > /home/note")
+    run_printed(node, node.ok("backups", "create", app).err)
+    notes = node.ok("--json", "backups", "create", app).json["notes"]
+    assert notes == ["The backup lacks the volume main/old, which no component mounts."]
 
 
 def test_last_writes_of_all_replicas_are_saved(node: NodeProcess, repositories: Path) -> None:
