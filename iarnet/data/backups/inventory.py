@@ -205,6 +205,6 @@ def _classify(holder: DataInstance, found: Sequence[DataInstance], resource: Res
 
 
 def _build_rotation(kind: ResourceType, spec: InstanceSpec) -> tuple[str, ...] | None:
-    names = kind.component.get("secrets")
+    names = (kind.component or {}).get("secrets")
     name = next((env.name for env in spec.env if env.is_set and isinstance(names, dict) and env.name in names), None)
     return ("sh", "-c", 'read -r _; printenv "$0" | "$@"', name, *kind.rotate) if name and kind.rotate else None

@@ -18,6 +18,7 @@ class NewerJobs:
     names: tuple[str, ...]
     earlier: int
     current: int
+    has_rollout: bool
 
     @property
     def note(self) -> str:
@@ -27,7 +28,7 @@ class NewerJobs:
             f"The backup is older than the job {', '.join(self.names)} of {self.app}, so its schema may not suit "
             f"r{self.current}. Repeat the job with `{command} r{self.current} --run-jobs`, or return to the "
             f"earlier code with `{command} r{self.earlier}`."
-        )
+        ) + (" Either command ends the rollout, and gives its revision all requests." if self.has_rollout else "")
 
 
 async def list_newer_jobs(store: Store, backup: Backup) -> list[NewerJobs]:
@@ -49,4 +50,5 @@ async def _find_newer_jobs(store: Store, backup: Backup, name: str) -> NewerJobs
         return None
     added = {c.name for c in current.components if c.kind == "job" and not earlier.get_component(c.name)}
     names = sorted((added | list_changed_jobs(earlier, current)) & app.completed_jobs.keys())
-    return NewerJobs(name, tuple(names), earlier.number, current.number) if names else None
+    has_rollout = await store.rollouts.get_open(name) is not None
+    return NewerJobs(name, tuple(names), earlier.number, current.number, has_rollout) if names else None

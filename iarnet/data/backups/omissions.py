@@ -21,6 +21,8 @@ async def describe_omissions(
     store: Store, providers: Providers, app: str, holders: Sequence[DataInstance]
 ) -> list[str]:
     """Return a warning for the declared volumes that nothing mounts, and for each component with files elsewhere."""
+    if not any(each.name == app for each in await store.apps.list()):
+        return [f"{app} is deleted, so the backup has only its volumes. Deploy it before you restore them."]
     mounted = {key for each in holders for key in each.instance.volumes}
     unused = {each.key for each in await store.volumes.list(app) if not parse_image_volume_key(each.key)} - mounted
     notes = [f"The backup lacks the volume {key}, which no component mounts." for key in sorted(unused)]
