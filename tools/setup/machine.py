@@ -86,7 +86,6 @@ def main() -> None:
             packages.offer_programs(packages.FOR_BACKUPS)
         if arguments.journeys or arguments.all:
             packages.require_programs(packages.FOR_JOURNEYS, packages.EXTRA_PATH)
-            conda_programs.ensure_package("seaweedfs")
         if arguments.tests or arguments.all:
             packages.require_programs(packages.FOR_TESTS, packages.EXTRA_PATH)
             if arguments.all:
@@ -101,6 +100,8 @@ def main() -> None:
         if download:
             download.result()
             console.ensure_node()
+        if arguments.journeys or arguments.all:  # after the download, which uses the same package cache
+            conda_programs.ensure_package("seaweedfs")
 
 
 def _running_host() -> str:
