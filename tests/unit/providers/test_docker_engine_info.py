@@ -65,6 +65,7 @@ def url(responses: dict[str, Any], tmp_path: Path) -> Iterator[str]:
         return {"Id": name} if known else JSONResponse({"message": f"No such image: {name}"}, 404)
 
     api.get("/version")(lambda: responses["version"])
+    api.get("/{version}/containers/json")(lambda: JSONResponse([]))
     api.get("/{version}/_ping")(lambda: "OK")
     api.get("/{version}/{resource}")(lambda resource: responses[resource])
     listener = socket.socket(socket.AF_UNIX)
