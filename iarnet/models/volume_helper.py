@@ -28,7 +28,7 @@ class HelperVolume(Value):
 
     key: str
     path: str = ""
-    is_scratch: bool = False
+    is_scratch: bool = Field(default=False, exclude_if=lambda is_scratch: not is_scratch)
 
 
 class VolumeHelper(Value):
