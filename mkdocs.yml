@@ -165,6 +165,7 @@ nav:
           - architecture/node.md
           - architecture/extending.md
       - repository/SECURITY.md
+      - security.md
       - gossip.md
       - member-calls.md
       - peer-providers.md

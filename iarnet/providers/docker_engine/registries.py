@@ -48,7 +48,7 @@ async def allow_any_pull(image: str, project: str) -> None:
 async def require_allowed_registry(image: str, allowlist: HostAllowlist) -> None:
     """Check that an image is on Docker Hub, on a host with only public addresses, or on an allowed host.
 
-    The engine resolves the host again and follows the registry's redirects; see SECURITY.md.
+    The engine resolves the host again and follows the registry's redirects; see docs/security.md.
 
     Raises:
         InvalidUrl: The registry is private.

@@ -32,7 +32,7 @@ def test_pages_load_nothing_from_another_host(site: Path) -> None:
 
 
 def test_links_reach_files_outside_of_docs(site: Path) -> None:
-    assert 'href="repository/SECURITY.html#known-gaps"' in (site / "features.html").read_text()
+    assert 'href="repository/SECURITY.html#open-gaps"' in (site / "features.html").read_text()
     assert 'href="../how-to/existing-temporal.html"' in (site / "repository" / "SECURITY.html").read_text()
     assert "ExchangePeers" in (site / "repository" / "proto" / "peer.proto.html").read_text()
 
