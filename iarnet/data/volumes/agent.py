@@ -42,6 +42,8 @@ _KEEPALIVE_INTERVAL_S = 5.0
 _MESSAGE_HEADER = struct.Struct(">LL")
 _BLOCK_BYTES = 16 << 10
 _SEGMENT_BYTES = 256 * _BLOCK_BYTES
+# Small enough for the processor's cache, and for the allocator to reuse the memory.
+_COMPARED_BYTES = 4 * _BLOCK_BYTES
 _DIGEST_BYTES = 16
 _ZERO_BLOCK, _ZERO_DIGEST = bytes(_BLOCK_BYTES), bytes(_DIGEST_BYTES)
 _ZERO_SEGMENT_DIGESTS = _ZERO_DIGEST * (_SEGMENT_BYTES // _BLOCK_BYTES)
@@ -391,7 +393,7 @@ class _TreeWriter:
             if not entry["is_known"]:
                 _remove(path)
             creation = 0 if entry["is_known"] else os.O_CREAT | os.O_EXCL
-            self._file = entry, os.open(path, os.O_WRONLY | os.O_NOFOLLOW | os.O_NONBLOCK | creation, 0o600)
+            self._file = entry, os.open(path, os.O_RDWR | os.O_NOFOLLOW | os.O_NONBLOCK | creation, 0o600)
             if os.fstat(self._file[1]).st_size != entry["size"]:
                 os.ftruncate(self._file[1], entry["size"])
         else:
@@ -402,6 +404,18 @@ class _TreeWriter:
         while data:
             written = os.pwrite(self._file[1], data, offset)
             offset, data = offset + written, data[written:]
+
+    def copy_data(self, source: int) -> None:
+        """Write the blocks that differ from those of a local file. Comparing is much faster than hashing."""
+        assert self._file, "data follows the entry of its file"
+        size, target = self._file[0]["size"], self._file[1]
+        for segment in sorted({*_list_segments(source, size), *_list_segments(target, size)}):
+            for offset in range(segment, min(segment + _SEGMENT_BYTES, size), _COMPARED_BYTES):
+                end = min(offset + _COMPARED_BYTES, size)
+                new, old = _read_segment(source, offset, end), _read_segment(target, offset, end)
+                for start in range(0, len(new), _BLOCK_BYTES) if new != old else ():
+                    if not old.startswith(block := new[start : start + _BLOCK_BYTES], start):
+                        self.write_data(offset + start, block)
 
     def finish(self) -> None:
         self._close_file()
@@ -475,12 +489,8 @@ class _MirrorPass:
         execute("REPLACE INTO files VALUES (?, ?, ?)", (path, version, self._number))
         if is_unchanged:
             return
-        execute("DELETE FROM segments WHERE path = ? AND start >= ?", (path, entry["size"] if row else 0))
         self._writer.add_entry(entry | {"is_known": bool(row)})
-        for offset, digests, changes in _compare_segments(self._index, entry, descriptor):
-            for position, data in changes:
-                self._writer.write_data(position, data)
-            execute("REPLACE INTO segments VALUES (?, ?, ?)", (path, offset, digests))
+        self._writer.copy_data(descriptor)
 
 
 def walk_roots(roots: Sequence[str]) -> Iterator[tuple[Entry, int]]:

@@ -244,6 +244,8 @@ async def test_mirror_follows_every_kind_of_change(site: Site, volumes: MountedV
         "os.truncate('private/data', 5 << 20); os.remove('empty'); os.mkdir('empty'); os.rename('sparse', 'moved')",
         "os.truncate('second-name', 9 << 20); os.rmdir('empty'); open('empty', 'w').write('back')",
         "os.remove('private/data'); open('private/data', 'w').write('unlinked'); os.rename('moved', 'sparse')",
+        "os.pwrite(os.open('second-name', os.O_WRONLY), os.urandom(70_000), (4 << 20) - 9)",
+        "os.truncate('second-name', 3); os.truncate('second-name', 9 << 20)",
     )
     async with site.helpers.open(site.describe_helper(SOURCE, TARGET, writable=True)) as pair:
         for number, change in enumerate(changes):
