@@ -74,9 +74,10 @@ class GrpcDialer:
         call = channel.stream_stream(f"/{PEER_SERVICE}/Link", Frame.SerializeToString, Frame.FromString)()
         try:
             async with asyncio.timeout(self._timeout_s):
-                # If the call has already failed, reading gives the reason.
-                with suppress(asyncio.InvalidStateError, grpc.aio.AioRpcError):
-                    await call.write(Frame(hello=hello))
+                # Reading gives the reason for a refusal. A failed write would replace that status with INTERNAL.
+                if handshake.ADMITTED_HEADER in tuple(await call.initial_metadata()):
+                    with suppress(asyncio.InvalidStateError, grpc.aio.AioRpcError):
+                        await call.write(Frame(hello=hello))
                 frame = await call.read()
         except TimeoutError:
             raise create_unreachable_error(address, f"no answer within {self._timeout_s:g} s") from None

@@ -16,6 +16,9 @@ from iarnet.rpc.peer_pb2 import Hello, Welcome
 MAX_CLOCK_SKEW_S = int(BACKDATE.total_seconds())
 """The largest difference between two members' clocks. Beyond it, one would reject the other's new certificates."""
 
+ADMITTED_HEADER = ("iarnet-admitted", "true")
+"""The response header that a caller waits for before it sends `hello`."""
+
 CLOCK_HINT = "Synchronize the clocks of both machines, for example with NTP."
 
 

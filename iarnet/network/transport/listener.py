@@ -4,7 +4,6 @@ import asyncio
 import ssl
 from collections import Counter
 from collections.abc import Awaitable, Callable, Mapping
-from contextlib import suppress
 from datetime import datetime
 from functools import partial
 
@@ -25,7 +24,6 @@ MAX_LINKS_PER_MEMBER = 8
 """A member needs one link. The others allow for half-open links that keepalives have not closed yet."""
 
 _HELLO_TIMEOUT_S = 10.0
-_REFUSAL_DELAY_S = 1.0
 _SERVER_OPTIONS = (
     *CONNECTION_OPTIONS,
     # With SO_REUSEPORT, two nodes could bind the same port and each receive some of the calls.
@@ -123,16 +121,11 @@ class _LinkAcceptor:
         self._serving: set[asyncio.Task[None]] = set()
 
     async def accept(self, _: object, context: grpc.aio.ServicerContext) -> None:
-        caller = None
         try:
             caller, certificate = admit_caller(context, self._credentials)
             await self._accept_member(context, caller, certificate)
         except IarnetError as error:
             log.debug("link refused", caller=context.peer(), reason=error.message)
-            # If the call ends while the caller is still writing `hello`, gRPC replaces the status with INTERNAL.
-            if caller is None:
-                with suppress(TimeoutError):
-                    await asyncio.wait_for(context.read(), _REFUSAL_DELAY_S)
             await abort_with_error(context, error)
 
     async def _accept_member(self, context: grpc.aio.ServicerContext, caller: Member, certificate: bytes) -> None:
@@ -147,6 +140,7 @@ class _LinkAcceptor:
             self._link_counts -= Counter([caller.id])
 
     async def _answer_hello(self, context: grpc.aio.ServicerContext, caller: Member) -> None:
+        await context.send_initial_metadata((handshake.ADMITTED_HEADER,))
         try:
             frame = await asyncio.wait_for(context.read(), _HELLO_TIMEOUT_S)
         except TimeoutError:

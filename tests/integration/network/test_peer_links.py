@@ -294,6 +294,7 @@ async def test_member_cannot_pose_as_another(
 
     async def relay_handshake(_: object, context: grpc.aio.ServicerContext) -> None:
         upstream = await open_raw_stream(stack, mallory, b.address)
+        await context.send_initial_metadata(tuple(await upstream.initial_metadata()))
         await upstream.write(await context.read())
         await context.write(await upstream.read())
 
