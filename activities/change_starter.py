@@ -185,12 +185,16 @@ async def check_automatic_change(
 
     Raises:
         VolumeUnavailable: A volume may have moved since the node's backup. An event says so.
-        ConfirmationRequired: The application is newer than the node's backup. An event says so.
+        ConfirmationRequired: The application is newer than the node's backup, or one of its instances was stopped for
+            filling a disk. An event says so.
         Conflict: A restore has left incomplete data in a volume.
         ProviderError: A provider that may have newer instances does not respond.
     """
     if not is_stop:
         await require_confirmed_volumes(store, providers, app, clock)
+        for stopped in (each for each in await store.instances.list(app=app) if each.storage_stop):
+            message, hint = stopped.explain_storage_stop()
+            raise ConfirmationRequired(message, where=stopped.name, hint=hint)
     await require_known_instances(store, providers, app, clock)
     if not is_stop and (error := await describe_incomplete(store, app)):
         raise error

@@ -8,6 +8,7 @@ from activities.app_project import get_app_project
 from activities.forced_kill import record_forced_kill
 from activities.heartbeat import auto_heartbeat
 from activities.instance_locks import InstanceLocks
+from iarnet.apps.storage.workloads import announce_storage_stop
 from iarnet.data.backups.fence import is_fenced
 from iarnet.errors import Conflict, InstanceFailed, NotFound
 from iarnet.models.activity_io import RestartInput, RestartResult, VerifyInstancesInput
@@ -95,6 +96,9 @@ class RecoveryActivities:
             return
         if instance and (spec := await self._get_spec(target)) and spec.is_completed_by(instance):
             return
+        if stopped := await self._find_storage_stop(target, instance):
+            message, hint = stopped.explain_storage_stop()
+            raise InstanceFailed(message, component=target.component, where=target.instance, hint=hint)
         result = await self.restart_instance(target)
         if result.outcome in ("failed", "gone"):
             raise InstanceFailed(
@@ -113,6 +117,10 @@ class RecoveryActivities:
                 return RestartResult(outcome="ignored")
             provider = self._providers.get(target.provider_id)
             before = await provider.inspect(target.instance)
+            if stopped := await self._find_storage_stop(target, before):
+                if before and before.storage_stop:  # by a peer, which cannot add this node's events
+                    await announce_storage_stop(self._store, self._clock, stopped)
+                return RestartResult(outcome="ignored")
             if before is None and await self._was_completed(spec):
                 return RestartResult(outcome="ignored")
             if before and before.is_restarting:
@@ -131,6 +139,13 @@ class RecoveryActivities:
         """Return the instance's spec, or None if it has no record on its provider."""
         recorded = await self._store.instances.list(provider_id=target.provider_id, names=[target.instance])
         return await self._store.instances.get_spec(target.instance) if recorded else None
+
+    async def _find_storage_stop(self, target: RestartInput, current: Instance | None) -> Instance | None:
+        """Return the record of an instance that must stay stopped because it was filling its disk, or None."""
+        if current and current.storage_stop and current.name == target.instance:
+            await self._store.instances.record(current)
+        rows = await self._store.instances.list(provider_id=target.provider_id, names=[target.instance])
+        return next((row for row in rows if row.storage_stop), None)
 
     async def _was_completed(self, spec: InstanceSpec) -> bool:
         return any(map(spec.is_completed_by, await self._store.instances.list(names=[spec.name])))

@@ -71,7 +71,6 @@ from iarnet.planning.plan_notes import (
     rotated_secret_notes,
     runtime_detected_value_notes,
     undeleted_volume_notes,
-    unenforced_storage_notes,
     unremovable_instance_notes,
 )
 from iarnet.planning.port_discovery import add_port_discovery
@@ -369,7 +368,6 @@ class PlanningActivities:
                 *describe_unrunnable_schedules(revision, placement, snapshot.states),
                 *privilege_notes(revision.components),
                 *describe_clamped_values(revision.components),
-                *unenforced_storage_notes(revision.components),
                 *downtime_notes(operations, clusters),
                 *port_handover_notes(operations),
                 *unremovable_instance_notes(

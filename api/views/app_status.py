@@ -27,7 +27,7 @@ _HEALTH: dict[RunStatus, Health] = {
     "error": "unhealthy",
     "stopped": "unknown",
 }
-_ERROR_EVENTS = ("instance.crash-loop", "instance.restart-failed", "instance.unavailable")
+_ERROR_EVENTS = ("instance.crash-loop", "instance.restart-failed", "instance.storage-stopped", "instance.unavailable")
 _WARNING_EVENTS = ("app.degraded", "instance.killed", "instance.restarted")
 
 

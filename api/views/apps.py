@@ -23,6 +23,7 @@ from iarnet.models.provider import LOCAL_PROVIDER_ID, ProviderState
 from iarnet.models.resources import Resources
 from iarnet.models.source import GitSource
 from iarnet.models.traffic import RecentTraffic, Service
+from iarnet.models.usage import sum_component_storage
 from iarnet.models.variables import get_analysis_variables
 from iarnet.monitoring.waiting_components import select_waiting_components
 from iarnet.planning.failover import WaitingComponent
@@ -53,7 +54,8 @@ class ComponentView(Value):
     `state` compares running instances with `replicas`; `phase` and `detail` describe a deployment in progress.
     For a `degraded` component, `detail` may instead name the unreachable provider that it waits for.
     `on_all_interfaces` lists the `addresses` that are not limited to one address of the host. `traffic` is null if
-    the gateway has proxied no traffic to it.
+    the gateway has proxied no traffic to it. `storage_bytes` is the size of the volumes, writable layers and logs of
+    its running instances; it is null in lists, and until it has been measured.
     """
 
     name: str
@@ -71,6 +73,7 @@ class ComponentView(Value):
     on_all_interfaces: tuple[str, ...] = ()
     instances: tuple[Instance, ...] = ()
     traffic: RecentTraffic | None = None
+    storage_bytes: int | None = None
 
 
 class AppTraffic(Value):
@@ -145,7 +148,11 @@ async def load_app_view(context: ApiContext, name: str) -> AppView:
                 found.deployment
             ),
         )
-    return build_app_view(found)
+    view, storage = build_app_view(found), sum_component_storage(await store.usage.list_reports(), context.clock())
+    components = (
+        each.model_copy(update={"storage_bytes": storage.get((name, each.name))}) for each in view.components
+    )
+    return view.model_copy(update={"components": tuple(components)})
 
 
 async def load_app_views(store: Store, apps: Sequence[App]) -> list[AppView]:
@@ -239,8 +246,11 @@ def build_app_view(records: AppRecords) -> AppView:
         addresses={c.name: c.addresses[0] for c in components if c.addresses},
         deployment=records.deployment,
         is_node_overloaded=is_overloaded(),
-        warnings=replace_rewrite_warnings(
-            records.analysis.warnings if records.analysis else (), source.components if source else ()
+        warnings=(
+            *_list_storage_warnings(records.instances),
+            *replace_rewrite_warnings(
+                records.analysis.warnings if records.analysis else (), source.components if source else ()
+            ),
         ),
     )
 
@@ -250,6 +260,11 @@ def select_main_component(components: Iterable[Component]) -> Component | None:
     return min(components, key=lambda component: [*_APP_TYPES].index(component.kind), default=None)
 
 
+def _list_storage_warnings(instances: Iterable[Instance]) -> list[AnalysisWarning]:
+    messages = {each.component: " ".join(each.explain_storage_stop()) for each in instances if each.storage_stop}
+    return [AnalysisWarning(code="storage-stop", message=message) for message in messages.values()]
+
+
 def _skipped_components(records: AppRecords) -> list[Component]:
     """Return the components that a partial deployment skipped and that have never run."""
     if not (records.revision and records.analysis):
@@ -257,8 +272,10 @@ def _skipped_components(records: AppRecords) -> list[Component]:
     return [c for c in records.analysis.components if records.revision.skipped_components.get(c.name) == ""]
 
 
-def _status(app: App, components: Iterable[ComponentView]) -> AppStatus:
+def _status(app: App, components: Sequence[ComponentView]) -> AppStatus:
     """Report `running` after a failed deployment if the previous revision is intact."""
+    if app.status == "running" and any(each.storage_stop for c in components for each in c.instances):
+        return "degraded"
     runs = app.revision and all(c.state in ("running", "completed") for c in components if c.replicas)
     return "running" if app.status == "failed" and runs else app.status
 

@@ -457,6 +457,21 @@ class BuildSettings(Value):
     base_images: dict[str, str] = Field(default={}, description="mapping from a base image to its replacement")
     ca_bundle: FilePath | None = Field(default=None, description="CA certificates that build steps trust (PEM)")
     proxy: str = Field(default="", description="proxy URL for build steps")
+    memory_bytes: SizeBytes | None = Field(
+        default=None,
+        ge=32 * MIB,
+        alias="memory",
+        description="memory of all build steps on an engine; by default half of its host's, more on a small one",
+    )
+    cpu_millis: Millis | None = Field(
+        default=None,
+        ge=10,
+        alias="cpu",
+        description="CPU cores of all build steps on an engine; by default all but `system_reserve.cpu`",
+    )
+    processes: int = Field(
+        default=8192, ge=32, le=4_194_304, description="processes and threads of all build steps on an engine"
+    )
     # Slightly below the activity timeout (`activities.options`), which would retry the build instead of failing it.
     timeout_s: float = Field(
         default=1800.0, gt=0, le=3500, description="timeout of one build in seconds, at most 3500"

@@ -26,7 +26,7 @@ class SharingSettings(Value):
         description="devices of other kinds that each peer may reserve, such as `fpga: 1`",
     )
     storage_bytes: SizeBytes = Field(
-        default=20 * GIB, alias="storage", description="disk space that each peer may reserve; writes are not limited"
+        default=20 * GIB, alias="storage", description="disk space that each peer may reserve"
     )
     instances: int = Field(default=32, ge=0, description="instances that each peer may have")
     applications: int = Field(default=8, ge=0, description="applications that each peer may run")
@@ -42,7 +42,7 @@ class SharingSettings(Value):
     )
     builds: bool = Field(
         default=False,
-        description="build images for peers; no lease limits the CPU, memory, processes or disk of their build steps",
+        description="build images for peers; their steps share the limits in `builds` with this node's own",
     )
     processes: bool = Field(
         default=False, description="run process tasks for peers, in a sandbox without a network; needs bubblewrap"

@@ -3,14 +3,21 @@
 from pydantic import Field
 
 from iarnet.models.base import Value
+from iarnet.models.quantity import SizeBytes
+from iarnet.models.resources import GIB
 from iarnet.models.volume_helper import HELPER_IMAGE
 
 
 class VolumeSettings(Value):
-    """The containers through which backups and moves read and write volumes."""
+    """The storage of workloads, and the containers through which backups and moves read and write volumes."""
 
     helper_image: str = Field(
         default=HELPER_IMAGE,
         pattern=r"^\S+$",
         description="image of the containers that read and write volumes for backups and moves",
+    )
+    default_allowance_bytes: SizeBytes = Field(
+        default=GIB,
+        alias="default_allowance",
+        description="storage above which a workload without a request can be stopped for filling the disk",
     )

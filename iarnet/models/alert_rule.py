@@ -40,6 +40,7 @@ USAGE_METRICS: tuple[UsageMetric, ...] = get_args(UsageMetric)
 Metric = Literal[
     UsageMetric,
     "memory_percent",
+    "storage_percent",
     "down_replicas",
     "certificate_days_left",
     "receiver_failures",

@@ -146,6 +146,7 @@ class Instance(Value):
     `volumes` holds the keys of the volumes that it mounts, including image volumes (see `iarnet.models.volume`).
     `is_restarting` means that it does not run now, but that its platform will start it without being asked.
     `exceeded_disk_limit` means that its platform has ended it for that reason, whatever its exit code.
+    `storage_stop` says why it was killed to keep its disk from filling up. Only a user starts it again.
     `devices` are those that it has, and `device_problem`, which only `inspect` reports, says that one has failed.
     `preemption` says for which work the owner of a peer's provider stops it.
     `notes` are for the user, and only the result of deploying the instance has any.
@@ -172,6 +173,7 @@ class Instance(Value):
     exit_code: int | None = None
     oom_killed: bool = False
     exceeded_disk_limit: bool = False
+    storage_stop: str = Field(default="", max_length=200)
     is_restarting: bool = False
     preemption: Preemption | None = None
     started_at: Timestamp | None = None
@@ -192,11 +194,27 @@ class Instance(Value):
     @property
     def exit_description(self) -> str:
         """A phrase that describes how the instance exited."""
+        if self.storage_stop:
+            return f"was stopped: {self.storage_stop}"
         if self.oom_killed:
             return "ran out of memory and was killed"
         if self.was_killed:
             return f"was killed (exit code {self.exit_code}), possibly because it ran out of memory"
         return f"exited with code {self.exit_code}"
+
+    def explain_storage_stop(self) -> tuple[str, str]:
+        """Return the message and the hint for the owner of an instance with a `storage_stop`."""
+        return (
+            f"{self.component} {self.exit_description}. Its data is kept, and automatic changes are paused.",
+            f"Fix what it writes, raise its `storage` or free disk space. "
+            f"Then deploy, or run `iarnet restart {self.app}`.",
+        )
+
+    def inherit_storage_stop(self, known: "Instance | None") -> "Instance":
+        """Return the instance with the `storage_stop` of an earlier state, unless it has been started since."""
+        if known and known.storage_stop and self.started_at in (None, known.started_at) and self.id in ("", known.id):
+            return self.model_copy(update={"storage_stop": known.storage_stop, "started_at": known.started_at})
+        return self
 
     @property
     def was_killed(self) -> bool:

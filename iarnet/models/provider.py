@@ -309,6 +309,7 @@ class UsageSample(Value):
     """Resource usage of an instance. `cpu_millis` is averaged since the previous sample.
 
     The network counters are totals since its start, and null if the provider does not report them.
+    `storage_bytes` is from the latest measurement, which is taken less often, and null before the first.
     """
 
     instance: str
@@ -317,3 +318,4 @@ class UsageSample(Value):
     memory_bytes: int = 0
     network_rx_bytes: int | None = None
     network_tx_bytes: int | None = None
+    storage_bytes: int | None = None

@@ -24,6 +24,7 @@ MAX_SUBMISSION_SIZE = 1000
 """The most tasks in one submission, counting each element of an array."""
 MAX_TIMEOUT_S = 365 * 86400
 MAX_LOG_PAGE_LINES = 10_000
+DISK_PRESSURE_CODE = "DiskPressure"
 PREEMPTED_CODE = "Preempted"
 GANG_FAILED_CODE = "GangMemberFailed"
 
@@ -236,6 +237,11 @@ class TaskAttempt(Value):
     def was_preempted(self) -> bool:
         """Whether a preemption ended it. One that was chosen as a victim may still end by itself."""
         return self.error is not None and self.error.code == PREEMPTED_CODE
+
+    @property
+    def was_filling_disk(self) -> bool:
+        """Whether it was stopped to keep a disk from filling up. No attempt follows it."""
+        return self.error is not None and self.error.code == DISK_PRESSURE_CODE
 
 
 class Task(Value):

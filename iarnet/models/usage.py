@@ -59,13 +59,14 @@ RETENTION_S = {step: max(r.span_s for r in RANGES.values() if r.step_s == step) 
 
 
 class InstanceReading(Value):
-    """The resource usage of one instance."""
+    """The resource usage of one instance. `storage_bytes` is as in `UsageSample`, and has no history."""
 
     name: str
     app: str
     component: str
     replica: int
     usage: Usage
+    storage_bytes: _Amount | None = None
 
 
 class TrafficReading(Value):
@@ -129,3 +130,12 @@ def sum_metrics(parts: Iterable[dict[str, float]]) -> dict[str, float]:
 def sum_usage(parts: Iterable[Usage]) -> Usage:
     """Combine the simultaneous usage of several instances or components."""
     return Usage(**sum_metrics(part.model_dump(exclude_none=True) for part in parts))
+
+
+def sum_component_storage(reports: Iterable[UsageReport], now: datetime) -> dict[tuple[str, str], int]:
+    """Return the bytes that the measured, running instances occupy, by application and component."""
+    totals: dict[tuple[str, str], int] = {}
+    for each in (each for report in reports if report.is_current(now) for each in report.instances):
+        if each.storage_bytes is not None:
+            totals[each.app, each.component] = totals.get((each.app, each.component), 0) + int(each.storage_bytes)
+    return totals

@@ -60,6 +60,7 @@ class ProviderUsageRecorder:
                 component=component,
                 replica=replica,
                 usage=_to_usage(by_name[name], self._previous.get(name), over_s),
+                storage_bytes=_to_amount(by_name[name].storage_bytes),
             )
             for name, (app, component, replica) in known.items()
             if name in by_name

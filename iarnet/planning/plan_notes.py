@@ -46,15 +46,6 @@ def privilege_notes(components: Iterable[Component]) -> list[str]:
     ]
 
 
-def unenforced_storage_notes(components: Iterable[Component]) -> list[str]:
-    """Return a note for each component that declares `storage`, which no provider enforces."""
-    return [
-        f"{c.name}.storage is not enforced: it counts toward placement, but {c.name} can write more"
-        for c in components
-        if c.resources.storage_bytes
-    ]
-
-
 def downtime_notes(operations: Sequence[Operation], clusters: Collection[str]) -> list[str]:
     """Return a note for each instance that can start only after an old one has stopped.
 

@@ -580,6 +580,26 @@ class DiskMeasurement(Protocol):
         ...
 
 
+@runtime_checkable
+class StorageControl(Provider, Protocol):
+    """A provider whose disk this node keeps from filling up."""
+
+    async def is_disk_local(self) -> bool:
+        """Return whether `read_free_bytes` costs only a system call."""
+        ...
+
+    async def read_free_bytes(self) -> int:
+        """Return the free space of the disk to which instances write."""
+        ...
+
+    async def measure_storage(self, names: Collection[str]) -> dict[str, dict[str, int]]:
+        """Return the bytes that each existing instance occupies, by directory. `usage` reports the latest result."""
+        ...
+
+    async def kill(self, name: str) -> None:
+        """Send SIGKILL to an instance if it runs, and keep all of its files. Raises `NotFound`."""
+
+
 class TaskFiles(Protocol):
     """The input and output files of a task's instance. Declared by `capabilities.task_files`.
 

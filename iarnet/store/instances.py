@@ -69,14 +69,14 @@ class SqlInstanceRepository:
 
     async def record(self, instance: Instance) -> None:
         """Update an existing row with the reported state, if that is newer."""
-        parameters = {"instance_name": instance.name, "provider": instance.provider_id, "instance": instance}
+        parameters = {"instance_name": instance.name, "provider": instance.provider_id}
 
         def work(connection: Connection) -> None:
             row = select_rows(
                 connection, _STORED_FOR_UPDATE, name=instance.name, provider_id=instance.provider_id
             ).one_or_none()
-            if row and _should_record(instance, row, self._clock()):
-                connection.execute(_RECORD, parameters | _count_restarts(instance, row))
+            if row and _should_record(new := instance.inherit_storage_stop(row.instance), row, self._clock()):
+                connection.execute(_RECORD, parameters | {"instance": new} | _count_restarts(instance, row))
                 record_volumes(connection, _list_volumes(instance, row.spec))
 
         await self._database.write(work)

@@ -166,6 +166,7 @@ class TaskRunner:
             task = await self._collect_outputs(task, provider)
         has_exited = task.attempts[-1].exit_code is not None
         is_retained = has_exited and not task.spec.cleanup and not lifecycle.will_retry(task)
+        is_retained |= has_exited and task.attempts[-1].was_filling_disk and not task.job
         if not is_retained:
             await self._remove(task, provider)
             fault_injection.crash_if_fault_armed("task.removed")

@@ -25,7 +25,7 @@ from iarnet.errors import (
     StaleEpoch,
 )
 from iarnet.models.component import HealthCheck, Volume
-from iarnet.models.container import ContainerFile
+from iarnet.models.container import ContainerFile, ContainerOptions
 from iarnet.models.instance import ExecResult, InstanceSpec, ListeningSocket, LogLine, LogQuery, PortBinding
 from iarnet.models.provider import ProviderEvent
 from iarnet.models.reconciliation import ManagedObject
@@ -41,6 +41,7 @@ from iarnet.providers.base import (
     PortForwarding,
     PortInspection,
     Provider,
+    StorageControl,
     WrittenFiles,
 )
 from iarnet.providers.capabilities import (
@@ -118,6 +119,10 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
         for id, supported in LIMITED_HARNESSES.items()
         if all(supported[name] and supported[name] not in ("none", "native") for name in required)
     ]
+    if "storage" in metafunc.fixturenames:  # a peer watches its own disks
+        params = [
+            each for each in params if not isinstance(each, str) and each.values[0] not in ("core", "peer-docker")
+        ]
     metafunc.parametrize("harness", params, indirect=True)
 
 
@@ -448,6 +453,39 @@ async def test_disk_measurement_counts_what_an_instance_has_written(harness: Pro
         memory.exit_instance(spec.name)
     await harness.provider.wait_ready(spec, "completed")
     assert 3 * MIB <= await disks.measure_disk(spec.name) < 4 * MIB
+
+
+@pytest.fixture
+def storage(harness: ProviderHarness) -> StorageControl:
+    assert isinstance(harness.provider, StorageControl)
+    return harness.provider
+
+
+@pytest.mark.remote
+@pytest.mark.requires("disk_limit")
+async def test_storage_is_reported_and_survives_a_kill(harness: ProviderHarness, storage: StorageControl) -> None:
+    file = getattr(harness, "scratch_file", "/tmp/filler")
+    script = f"trap '' TERM; dd if=/dev/zero of={file} bs=1048576 count=3; sleep 600"
+    options = ContainerOptions(stop_grace_period_s=300)
+    spec = instance_spec(harness, command=("sh", "-c", script), ports=(), container=options)
+    assert await storage.measure_storage([spec.name]) == {}
+    assert await storage.read_free_bytes() > 0
+    await storage.deploy(spec)
+
+    async def is_written() -> bool:
+        return 3 * MIB <= sum((await storage.measure_storage([spec.name]))[spec.name].values()) < 4 * MIB
+
+    async def has_exited() -> bool:
+        return (found := await storage.inspect(spec.name)) is not None and found.state == "exited"
+
+    try:
+        await eventually(is_written, "the file is measured", getattr(harness, "start_timeout_s", TIMEOUT_S))
+        assert [(each.storage_bytes or 0) // MIB for each in await storage.usage(harness.owner)] == [3]
+    finally:
+        await storage.kill(spec.name)
+    await eventually(has_exited, "it exits within its grace period")
+    await storage.kill(spec.name)
+    assert await is_written()
 
 
 async def test_succeeded_job_is_not_restarted(harness: ProviderHarness) -> None:

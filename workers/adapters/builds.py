@@ -10,6 +10,7 @@ from iarnet.models.provider import ProviderInfo
 from iarnet.network.base import PeerCalls, PeerMethods
 from iarnet.providers.base import ImageNamespace, Providers
 from iarnet.providers.builds.docker import DockerBuilder
+from iarnet.providers.builds.limits import BuildLimiter
 from iarnet.providers.builds.peer import PeerBuilder
 from iarnet.providers.builds.pool import BuildEngine, BuilderPool
 from iarnet.providers.docker.provider import DockerProvider
@@ -93,6 +94,7 @@ def create_builder(
         timeout_s=builds.timeout_s,
         min_free_bytes=settings.system_reserve.storage_bytes,
         data_dir=settings.data_dir,
+        limiter=BuildLimiter(address, settings),
         redact=secrets.redact,
         owner=owner,
     )
@@ -152,6 +154,7 @@ def register_build_methods(
             timeout_s=builds.timeout_s,
             min_free_bytes=settings.system_reserve.storage_bytes,
             data_dir=settings.data_dir,
+            limiter=BuildLimiter(address, settings),
             namespace=namespace,
         )
 

@@ -13,13 +13,16 @@ from iarnet.apps.environments.preview_triggers import PreviewTriggers
 from iarnet.apps.push.dispatcher import PushDispatcher
 from iarnet.apps.push.poller import RepositoryPoller
 from iarnet.apps.retention.pruner import Pruner
+from iarnet.apps.storage.guard import StorageGuard
+from iarnet.apps.storage.workloads import list_own_workloads
+from iarnet.federation.sharing.storage import list_borrowed_workloads
 from workers.adapters.node import NodeAdapters
 from workers.adapters.prune_schedules import create_retention_controller
 from workers.wiring.base import Wiring
 
 
 def wire_apps(node: NodeAdapters) -> Wiring:
-    """Wire the records of changes, rollouts, autoscaling, previews, deploy on push and retention."""
+    """Wire the records of changes, rollouts, autoscaling, previews, deploy on push, retention and storage."""
     store, sources, client, clock = node.store, node.sources, node.client, node.clock
     notify_domain_removed = partial(ensure_certificate_watch, client, changed=True)
     records = DeploymentRecordActivities(
@@ -30,6 +33,13 @@ def wire_apps(node: NodeAdapters) -> Wiring:
     triggers, starter = PreviewTriggers(store, sources, clock), node.watches.changes
     policy, name = node.settings.retention.to_policy(), node.settings.node_name
     pruner = Pruner(policy, store=store, providers=node.providers, sources=sources, node=name, clock=clock)
+    storage = StorageGuard(
+        node.providers,
+        [partial(list_own_workloads, store, clock), partial(list_borrowed_workloads, store, node.sharing.leases)],
+        # Builds and placement need the reserve, so it must still be free after a stop.
+        threshold_bytes=2 * node.settings.system_reserve.storage_bytes,
+        allowance_bytes=node.settings.volumes.default_allowance_bytes,
+    )
     return Wiring(
         shared=[
             *(records.begin_change, records.plan_retry, records.get_analyzed_commit, records.finish_change),
@@ -44,6 +54,7 @@ def wire_apps(node: NodeAdapters) -> Wiring:
                 PushDispatcher(store, sources, starter, clock, [triggers.handle_event]).controller,
                 RepositoryPoller(store, sources, clock, [triggers.poll]).controller,
                 create_retention_controller(node.settings, pruner, store, client, clock),
+                storage.controller,
             ]
         },
     )

@@ -37,6 +37,7 @@ from iarnet.cli.variables import (
 )
 from iarnet.errors import InvalidInput
 from iarnet.models.names import DEFAULT_PROJECT
+from iarnet.models.quantity import format_size
 
 TRAFFIC_COLUMNS = ("requests", "errors", "mean", "p95")
 _STATUS_LOG_LINES = 8
@@ -261,6 +262,7 @@ def _print_missing_backups(session: CliSession, missing: list[dict[str, Any]]) -
 
 def _print_components(session: CliSession, components: list[dict[str, Any]], usage: list[dict[str, Any]]) -> None:
     show_traffic = any(has_recent_traffic(c) for c in components)
+    show_storage = any(c.get("storage_bytes") is not None for c in components)
     rows = [
         (
             c["name"],
@@ -271,6 +273,7 @@ def _print_components(session: CliSession, components: list[dict[str, Any]], usa
             ", ".join(dict.fromkeys(instance["provider_id"] for instance in c["instances"])),
             ", ".join(format_published_address(url, c["on_all_interfaces"]) for url in c["addresses"]),
             *(format_traffic(c) if show_traffic else ()),
+            *([_format_storage(c)] if show_storage else ()),
             c["detail"],
         )
         for c in components
@@ -286,9 +289,17 @@ def _print_components(session: CliSession, components: list[dict[str, Any]], usa
             "provider",
             "address",
             *(TRAFFIC_COLUMNS if show_traffic else ()),
+            *(["storage"] if show_storage else ()),
             "details",
         )
         session.output.print_table(columns, rows)
+
+
+def _format_storage(component: dict[str, Any]) -> str:
+    if (used := component["storage_bytes"]) is None:
+        return "-"
+    request = component["resources"]["storage_bytes"] * component["replicas"]
+    return f"{format_size(used)} of {format_size(request)}" if request else format_size(used)
 
 
 def _print_domains(session: CliSession, domains: list[dict[str, Any]]) -> None:

@@ -1,5 +1,6 @@
 """Docker engine checks. They use the engine's socket directly, to report exactly why it is unreachable."""
 
+import asyncio
 import os
 import re
 import socket
@@ -16,7 +17,7 @@ import httpx
 from iarnet.cli.doctor.devices import check_devices
 from iarnet.cli.doctor.firewall import check_firewall
 from iarnet.cli.doctor.result import CHECK_TIMEOUT_S, DoctorCheckContext, DoctorCheckResult
-from iarnet.errors import InvalidConfig, PrerequisiteMissing
+from iarnet.errors import IarnetError, InvalidConfig, PrerequisiteMissing
 from iarnet.providers.docker.host_network_interfaces import list_ipv4_interfaces
 
 MIN_API_VERSION = (1, 41)
@@ -97,6 +98,7 @@ def _check_engine(machine: DoctorCheckContext, engine: httpx.Client, address: st
     is_local = address.startswith("unix:") and machine.settings.docker.host_network
     if network_check.state != "fail" and machine.settings.gateway.enabled and is_local:
         yield check_firewall(engine, machine.settings.docker.network_pool, networks)
+    yield _check_build_limits(machine, address, info)
     yield _check_clock(machine, info)
     yield from check_devices(machine, info, is_local=address.startswith("unix:"))
 
@@ -128,6 +130,17 @@ def _check_network_pool(machine: DoctorCheckContext, networks: list[dict[str, An
     message = f"{pool}: {len(taken)} Docker networks, {free}% free"
     fix = "" if free > 10 else "Set a larger `docker.network_pool`."
     return DoctorCheckResult(name="networks", state="warn" if fix else "ok", message=message, fix=fix)
+
+
+def _check_build_limits(machine: DoctorCheckContext, address: str, info: dict[str, Any]) -> DoctorCheckResult:
+    from iarnet.providers.builds.limits import BuildLimiter
+
+    try:
+        limits = asyncio.run(BuildLimiter(address, machine.settings).check(info))
+    except IarnetError as error:
+        message = f"cannot limit the memory, CPU and processes of builds: {error.message}"
+        return DoctorCheckResult(name="build limits", state="warn", message=message, fix=error.hint)
+    return DoctorCheckResult(name="build limits", state="ok", message=str(limits))
 
 
 def _check_clock(machine: DoctorCheckContext, info: dict[str, Any]) -> DoctorCheckResult:

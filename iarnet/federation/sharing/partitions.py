@@ -6,6 +6,7 @@ from weakref import WeakValueDictionary
 
 from iarnet.errors import NotFound
 from iarnet.federation.sharing.secrets import BorrowerSecrets
+from iarnet.models.instance import Instance
 from iarnet.models.peer_workloads import MAX_EPOCH
 from iarnet.models.provider import UsageSample
 from iarnet.models.reconciliation import ManagedObject
@@ -30,6 +31,7 @@ class Partition:
         usage: The last measured usage of the scope's instances.
         image_cleanup: The task that will remove the scope's images if it has no lease by then.
         transfer_slots: See `ProviderScope.transfer_slots`.
+        storage_stops: The instances that were killed for filling the disk. The borrower stores what it reads here.
     """
 
     owner: str
@@ -39,6 +41,7 @@ class Partition:
     usage: Resources = field(default_factory=Resources)
     image_cleanup: asyncio.Task[None] | None = None
     transfer_slots: asyncio.Semaphore = field(default_factory=lambda: asyncio.Semaphore(_CONCURRENT_TRANSFERS))
+    storage_stops: dict[str, Instance] = field(default_factory=dict)
     _locks: WeakValueDictionary[str, asyncio.Lock] = field(default_factory=WeakValueDictionary)
 
     def lock(self, instance: str) -> asyncio.Lock:
@@ -55,6 +58,14 @@ class Partition:
             cpu_millis=sum(s.cpu_millis for s in samples), memory_bytes=sum(s.memory_bytes for s in samples)
         )
         return samples
+
+    async def record_storage_stop(self, instance: Instance) -> None:
+        """Remember why an instance is about to be killed."""
+        self.storage_stops[instance.name] = instance
+
+    def add_storage_stop(self, instance: Instance) -> Instance:
+        """Return an instance with its `storage_stop`, if it has one."""
+        return instance.inherit_storage_stop(self.storage_stops.get(instance.name))
 
     async def remove_instance(self, app: str, name: str) -> None:
         """Remove an instance on the owner's authority, whatever its epoch."""

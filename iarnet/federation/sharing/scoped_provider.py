@@ -440,11 +440,12 @@ class ScopedProvider:
             await self._leases.free_exited_task(self._scope.scope, name)
             if preemption := await self._leases.find_preemption(self._scope.scope, found):
                 return found.model_copy(update={"preemption": preemption})
-        return found
+        return found and self._partition.add_storage_stop(found)
 
     async def list_instances(self, owner: str, app: str | None = None) -> list[Instance]:
         """List the scope's instances."""
-        return await self._provider.list_instances(self._owner, app and _require_app_name(app))
+        found = await self._provider.list_instances(self._owner, app and _require_app_name(app))
+        return [*map(self._partition.add_storage_stop, found)]
 
     async def wait_ready(
         self, spec: InstanceSpec, condition: DependencyCondition, started: Instance | None = None
@@ -536,6 +537,7 @@ class ScopedProvider:
 
     async def _release_resources(self, name: str, app: str | None) -> None:
         """Release what an instance held. Its application is unknown if it was already gone."""
+        self._partition.storage_stops.pop(name, None)
         for lease in await self._leases.list_scope(self._scope.scope):
             if app in (None, lease.app):
                 await self._leases.accounting.release(lease, [name])

@@ -97,6 +97,12 @@ BUILTIN_RULES = (
         _after("rollout.rolled-back", until=("rollout.promoted",)),
         "See `iarnet events`.",
     ),
+    _build_rule(
+        "storage-exceeded",
+        "warning",
+        _above("storage_percent", 100),
+        "Delete data, or raise the component's `storage`.",
+    ),
 )
 
 

@@ -1,5 +1,6 @@
 """The current values of the metrics that alert rules refer to, from the store and from the host."""
 
+from collections import Counter
 from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from datetime import datetime, timedelta
 
@@ -9,7 +10,8 @@ from iarnet.models.app import App, AppEvent
 from iarnet.models.host import HostInfo, HostUsage
 from iarnet.models.instance import InstanceRecord
 from iarnet.models.provider import ProviderState
-from iarnet.models.usage import Usage, sum_usage
+from iarnet.models.quantity import format_size
+from iarnet.models.usage import Usage, sum_component_storage, sum_usage
 from iarnet.models.workload import is_task_app
 from iarnet.monitoring.alerts.anomalies import DAY_S, HOUR_S, RECENT_STEP_S, Baseline, build_series, compute_baselines
 from iarnet.monitoring.alerts.evaluation import Observation, Sample
@@ -96,7 +98,8 @@ class Observer:
         limits = {each.instance.name: each.resources.memory_bytes for each in records}
         parts: dict[_Component, list[Usage]] = {}
         memory_percents: dict[_Component, float] = {}
-        for report in (each for each in await self._store.usage.list_reports() if each.is_current(now)):
+        reports = await self._store.usage.list_reports()
+        for report in (each for each in reports if each.is_current(now)):
             for traffic in report.traffic:
                 parts.setdefault((traffic.app, traffic.component), []).append(traffic.usage)
             for reading in (each for each in report.instances if each.name in limits):
@@ -104,7 +107,7 @@ class Observer:
                 parts.setdefault(key, []).append(reading.usage)
                 if used is not None and (limit := limits[reading.name]):
                     memory_percents[key] = max(memory_percents.get(key, 0), min(100 * used / limit, 100))
-        samples = []
+        samples = [*_sample_storage(apps, records, sum_component_storage(reports, now))]
         for (app, component), usages in ((key, value) for key, value in parts.items() if key[0] in apps):
             target, total = _build_target(apps[app], component), sum_usage(usages)
             values = {metric: getattr(total, metric) for metric in USAGE_METRICS}
@@ -197,6 +200,8 @@ def _sample_replicas(
         slots[instance.replica] = slots.get(instance.replica, False) or is_up
         if instance.name in failures:
             failed.setdefault(key, {})[instance.replica] = failures[instance.name]
+        if instance.storage_stop:
+            failed.setdefault(key, {})[instance.replica] = " ".join(instance.explain_storage_stop())
     for key, slots in replicas.items():
         app, messages = apps[key[0]], failed.get(key, {})
         is_judged = app.name not in busy and app.revision and app.status not in ("idle", "stopped")
@@ -204,6 +209,19 @@ def _sample_replicas(
         summary = "; ".join((f"{len(down)} of {len(slots)} replicas down", *[*messages.values()][:1]))
         value = None if app.name in busy and not down else len(down)
         yield Sample("down_replicas", _build_target(app, key[1]), value, summary)
+
+
+def _sample_storage(
+    apps: Mapping[str, App], records: Sequence[InstanceRecord], used: Mapping[_Component, int]
+) -> Iterator[Sample]:
+    """Yield the storage of each component that has a request, relative to that of all its replicas."""
+    requests: Counter[_Component] = Counter()
+    for record in (each for each in records if each.resources.storage_bytes):
+        requests[record.instance.app, record.instance.component] += record.resources.storage_bytes
+    for key, request in requests.items():
+        if key in used:
+            summary = f"it uses {format_size(used[key])} of storage, and has requested {format_size(request)}"
+            yield Sample("storage_percent", _build_target(apps[key[0]], key[1]), 100 * used[key] / request, summary)
 
 
 def _sample_receiver(record: ReceiverRecord) -> Sample:

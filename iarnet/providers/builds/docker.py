@@ -4,7 +4,7 @@ import asyncio
 import tempfile
 import time
 from collections.abc import AsyncGenerator, AsyncIterator, Callable, Collection, Mapping, Sequence
-from contextlib import aclosing, asynccontextmanager, suppress
+from contextlib import aclosing, asynccontextmanager, nullcontext, suppress
 from dataclasses import replace
 from datetime import datetime
 from pathlib import Path
@@ -22,7 +22,7 @@ from iarnet.providers.base import ImageNamespace
 from iarnet.providers.builds.build_log import BuildLog
 from iarnet.providers.builds.buildkit import import_image, run_build
 from iarnet.providers.builds.context import CONTEXT_DOCKERFILE, git_stub_files, write_build_context
-from iarnet.providers.builds.disk_space import require_free_space
+from iarnet.providers.builds.disk_space import abort_if_disk_fills, require_free_space
 from iarnet.providers.builds.dockerfile_compat import (
     FRONTEND_ARG,
     AdaptedDockerfile,
@@ -37,6 +37,7 @@ from iarnet.providers.builds.image_architectures import ImageArchitectures
 from iarnet.providers.builds.image_resolution import ImageResolver
 from iarnet.providers.builds.image_tags import downloads_image_name, name_built_image
 from iarnet.providers.builds.inputs import BuildInputs, open_build_inputs, split_overlay_build
+from iarnet.providers.builds.limits import BuildLimiter
 from iarnet.providers.docker_engine.client import EngineAddress, connect_docker_engine
 from iarnet.providers.docker_engine.image_ownership import (
     APP_LABEL,
@@ -97,6 +98,7 @@ class DockerBuilder:
         timeout_s: Time limit of one build.
         min_free_bytes: Free space that a new build needs on the disks of `data_dir` and of a local engine.
         data_dir: The node's data directory.
+        limiter: Limits the memory, CPU and processes of the steps.
         redact: Removes secrets from log lines and errors.
         namespace: Set for `build_from` on behalf of a borrower, which gets only its own images, tags and caches.
         owner: The installation, whose retention may remove the images.
@@ -121,6 +123,7 @@ class DockerBuilder:
         timeout_s: float = 1800.0,
         min_free_bytes: int = 0,
         data_dir: Path | None = None,
+        limiter: BuildLimiter | None = None,
         redact: Callable[[str], str] = str,
         namespace: ImageNamespace | None = None,
         owner: str = "",
@@ -132,7 +135,7 @@ class DockerBuilder:
         self._downloader, self._allowlist, self._frontends = downloader, allowlist, frontends
         self._network, self._args, self._base_images = network, dict(args or {}), dict(base_images or {})
         self._ca_bundle, self._proxy, self._timeout_s, self._redact = ca_bundle, proxy, timeout_s, redact
-        self._min_free_bytes, self._data_dir = min_free_bytes, data_dir
+        self._min_free_bytes, self._data_dir, self._limiter = min_free_bytes, data_dir, limiter
         self._locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
 
     def image_name_for(self, app: str, tree: SourceTree, build: BuildSpec) -> str:
@@ -248,16 +251,21 @@ class DockerBuilder:
 
     async def require_free_space(self) -> None:
         """Raise `InsufficientCapacity` if a disk is too full for a new build."""
+        await asyncio.to_thread(require_free_space, await self._list_directories(), self._min_free_bytes)
+
+    async def _list_directories(self) -> list[Path]:
         directories = [self._data_dir] if self._data_dir else []
         async with connect_docker_engine(self._address) as engine:
             if engine.connection.local:
                 directories.append(Path((await engine.query(lambda c: c.info()))["DockerRootDir"]))
-        await asyncio.to_thread(require_free_space, directories, self._min_free_bytes)
+        return directories
 
     async def _build_with_timeout(self, request: BuildRequest, inputs: BuildInputs, log: BuildLog) -> None:
         try:
             async with asyncio.timeout(self._timeout_s):
-                await self._build(request, inputs, log)
+                # Half, so that a build which was just admitted has some room.
+                async with abort_if_disk_fills(await self._list_directories(), self._min_free_bytes // 2):
+                    await self._build(request, inputs, log)
         except TimeoutError as error:
             raise BuildFailed(
                 f"The build of {request.component} timed out after {self._timeout_s:g} s at: "
@@ -283,9 +291,10 @@ class DockerBuilder:
                 namespace=self._namespace,
             )
             dockerfile = await self._prepare_dockerfile(request, inputs.dockerfile, images, platform)
+        limiting = self._limiter.enforce(log) if self._limiter else nullcontext()
         with tempfile.TemporaryFile() as context:
             await self._write_context(request, dockerfile, inputs, context)
-            async with self._downloads_image(request, dockerfile.downloads, log):
+            async with self._downloads_image(request, dockerfile.downloads, log), limiting as limits:
                 try:
                     await run_build(
                         self._address, context, log.add_message, **self._build_options(request, dockerfile)
@@ -295,7 +304,7 @@ class DockerBuilder:
                 except IarnetError as error:
                     raise build_rejected_error(request, self._redact(error.message)) from error
         if log.error:
-            raise build_failed_error(request, log, images.unavailable)
+            raise build_failed_error(request, log, images.unavailable, limits)
 
     @asynccontextmanager
     async def _downloads_image(

@@ -5,7 +5,9 @@ from collections.abc import Mapping
 
 from iarnet.errors import BuildFailed, IarnetError, ImageUnavailable
 from iarnet.models.image import BuildRequest
+from iarnet.models.quantity import format_size
 from iarnet.providers.builds.build_log import BuildLog
+from iarnet.providers.builds.limits import BuildLimits
 
 _HINTS = (
     (
@@ -43,11 +45,19 @@ _HINTS = (
     ),
     (r"\bcode: 127|not found", "The step runs a command that is not in the base image."),
 )
+_OUT_OF_MEMORY = re.compile(r"\bcode: 137|\bKilled\b|signal: killed|SIGKILL|Cannot allocate memory")
+_OUT_OF_PROCESSES = re.compile(
+    r"(?i)can(?:'t|not) fork|(?:fork|thread).*Resource temporarily unavailable|spawn .*EAGAIN"
+    r"|(?:create|start) (?:new )?(?:native |OS )?thread"
+)
 _LINE = re.compile(r"parse error (?:on )?line (\d+)")
 
 
 def build_failed_error(
-    request: BuildRequest, build_log: BuildLog, unavailable: Mapping[str, tuple[str, str]]
+    request: BuildRequest,
+    build_log: BuildLog,
+    unavailable: Mapping[str, tuple[str, str]],
+    limits: BuildLimits | None = None,
 ) -> IarnetError:
     """Return the error for a failed build: `ImageUnavailable` for a missing base image, else `BuildFailed`.
 
@@ -60,10 +70,11 @@ def build_failed_error(
     if not build_log.step or _LINE.search(build_log.error):
         return build_rejected_error(request, build_log.error, log)
     step = build_log.step.removeprefix("Step ")
+    output = "\n".join((build_log.error, *log))
     return BuildFailed(
         f"The build of {request.component} failed at step {step}: {build_log.error}",
         where=where,
-        hint=_hint("\n".join((build_log.error, *log))),
+        hint=(limits and _explain_limit(output, limits)) or _hint(output),
         component=request.component,
         log=log,
     )
@@ -98,6 +109,20 @@ def build_rejected_error(request: BuildRequest, message: str, log: tuple[str, ..
 def dockerfile_location(request: BuildRequest) -> str:
     """Return the Dockerfile's path, or a description of the generated one, for an error's location."""
     return request.build.dockerfile or "the generated Dockerfile"
+
+
+def _explain_limit(output: str, limits: BuildLimits) -> str:
+    """Name the limit that a step's output points to. The kernel's counters are removed with the step's cgroup."""
+    if _OUT_OF_PROCESSES.search(output):
+        resource, limit = "processes", str(limits.processes)
+    elif _OUT_OF_MEMORY.search(output):
+        resource, limit = "memory", format_size(limits.memory_bytes)
+    else:
+        return ""
+    return (
+        f"The step ran out of {resource}: all builds on this engine share a limit of {limit}. Reduce its use, retry "
+        f"when no other build runs, or raise builds.{resource} on the node that builds."
+    )
 
 
 def _hint(text: str) -> str:

@@ -16,8 +16,7 @@ def measure_container(client: docker.APIClient, container: dict[str, Any]) -> in
     Raises:
         ProviderError: The engine could not determine a size.
     """
-    path = f"/containers/{container['Id']}/json"
-    sizes = [send_engine_request(client, "GET", path, params={"size": "true"}).json().get("SizeRw") or 0]
+    sizes = [measure_layer(client, container["Id"])]
     if names := {mount["Name"] for mount in container["Mounts"] or () if mount["Type"] == "volume"}:
         volumes = send_engine_request(client, "GET", "/system/df", params={"type": "volume"}).json()["Volumes"]
         sizes += [volume["UsageData"]["Size"] for volume in volumes or () if volume["Name"] in names]
@@ -25,3 +24,9 @@ def measure_container(client: docker.APIClient, container: dict[str, Any]) -> in
         message, where = "The engine could not measure the container's files.", container["Name"].lstrip("/")
         raise ProviderError(message, where=where, hint="See the log of the Docker engine.")
     return int(sum(sizes))
+
+
+def measure_layer(client: docker.APIClient, id: str) -> int:
+    """Return the bytes in a container's writable layer, or a negative number if the engine cannot tell."""
+    found = send_engine_request(client, "GET", f"/containers/{id}/json", params={"size": "true"}).json()
+    return int(found.get("SizeRw") or 0)

@@ -77,6 +77,7 @@ from iarnet.providers.docker.port_forwarding import connect_container
 from iarnet.providers.docker.ports import HostPortChecker
 from iarnet.providers.docker.probe import ContainerProber
 from iarnet.providers.docker.stop import ContainerStopper
+from iarnet.providers.docker.storage import EngineStorage
 from iarnet.providers.docker.usage_sampler import UsageSampler
 from iarnet.providers.docker.volumes import DockerVolumes
 from iarnet.providers.docker.written_files import LayerExport, WrittenPaths, scan_container
@@ -87,6 +88,7 @@ from iarnet.providers.docker_engine.image_ownership import find_image_access_pro
 from iarnet.providers.docker_engine.registries import CredentialLookup, find_no_credential
 from iarnet.providers.readiness import poll_until_ready
 from iarnet.providers.staged_inputs import StagedInputs
+from iarnet.providers.storage import add_storage_usage
 from iarnet.runtime import fault_injection
 from iarnet.runtime.ssrf_guard import NO_PRIVATE_HOSTS, HostAllowlist
 from iarnet.runtime.tracing import trace_methods
@@ -123,7 +125,7 @@ class DockerProvider:
         gateway_image: Base image of a gateway container on the engine; None disables it.
         allowlist: The private registries from which applications' images may be pulled.
         credentials: Finds the stored credentials of registries. A borrower's partition has none.
-        route_image: Image with Perl that changes network interfaces where this process can't.
+        route_image: Image with Perl that changes network interfaces and measures storage where this process can't.
         image_policy: Set if `owner` is a borrower, whose images are kept apart (see `BorrowedImages`).
         devices: The devices of the engine's machine, if that is this one.
         clock: Returns the Unix time in seconds.
@@ -187,6 +189,8 @@ class DockerProvider:
         """The engine's gateway container, which may not exist yet; None if it is disabled."""
         self._prober = ContainerProber(self._engine, secrets, self.gateway_container)
         self._sampler = UsageSampler(self._slow_engine)
+        self._storage = EngineStorage(self._slow_engine, route_image)
+        self._storage_sizes: dict[str, dict[str, int]] = {}
         self._devices = EngineDevices(self._engine, devices, info.id)
 
     async def capacity(self) -> Capacity:
@@ -316,6 +320,27 @@ class DockerProvider:
         """Return the size of the container's writable layer and volumes."""
         found = await self._require_container(name)
         return await self._slow_engine.query(lambda c: disk_usage.measure_container(c, found))
+
+    async def is_disk_local(self) -> bool:
+        """Return whether this process sees the engine's data directory."""
+        return await self._storage.is_local()
+
+    async def read_free_bytes(self) -> int:
+        """Return the free space in the engine's data directory."""
+        return await self._storage.read_free_bytes()
+
+    async def measure_storage(self, names: Collection[str]) -> dict[str, dict[str, int]]:
+        """Measure the writable layers, logs and writable volumes of containers."""
+        found = {name: await self._inspect_container(name) for name in names}
+        own = {name: each for name, each in found.items() if each and self._is_managed(each)}
+        self._storage_sizes = await self._storage.measure(own)
+        return self._storage_sizes
+
+    async def kill(self, name: str) -> None:
+        """Kill the container without its lock, which a stop holds for the whole grace period."""
+        id = (await self._require_container(name))["Id"]
+        with suppress(Conflict):  # it has exited
+            await self._engine.call(lambda c: c.kill(id))
 
     async def stage_files(self, spec: InstanceSpec, inputs: IO[bytes]) -> None:
         """Keep the archive for `deploy`, which copies it into the container before it starts."""
@@ -461,7 +486,7 @@ class DockerProvider:
 
     async def usage(self, owner: str) -> list[UsageSample]:
         """Sample the CPU, memory and network usage of the owner's running containers."""
-        return await self._sampler.usage(owner)
+        return add_storage_usage(await self._sampler.usage(owner), self._storage_sizes)
 
     async def events(self, owner: str) -> AsyncIterator[ProviderEvent]:
         """Stream the engine's container events for the owner's instances."""

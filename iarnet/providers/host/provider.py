@@ -7,10 +7,11 @@ import asyncio
 import copy
 import fcntl
 import os
+import shutil
 import subprocess
 import time
 from abc import ABC, abstractmethod
-from collections.abc import AsyncIterator, Callable, Iterator
+from collections.abc import AsyncIterator, Callable, Collection, Iterator
 from contextlib import asynccontextmanager, contextmanager, suppress
 from pathlib import Path
 from secrets import token_hex
@@ -41,6 +42,7 @@ from iarnet.providers.host.supervision import POLL_INTERVAL_S, Launch, Supervise
 from iarnet.providers.host.usage import HostUsageSampler
 from iarnet.providers.probe import probe_port
 from iarnet.providers.readiness import poll_until_ready
+from iarnet.providers.storage import add_storage_usage
 
 T = TypeVar("T")
 
@@ -81,7 +83,7 @@ class HostRecord(Value):
 
 
 class HostProvider(ABC):
-    """Implements `Provider` and `Shareable`. A subclass tells which program runs for an instance.
+    """Implements `StorageControl` and `Shareable`. A subclass tells which program runs for an instance.
 
     Its hooks run while the instance is locked, and their `OSError` becomes `ProviderUnavailable`.
     """
@@ -94,6 +96,7 @@ class HostProvider(ABC):
         self._is_borrowed = False
         self._epochs: dict[str, int] = {}
         self._sampler = HostUsageSampler()
+        self._storage_sizes: dict[str, dict[str, int]] = {}
 
     @abstractmethod
     async def check_platform(self) -> str:
@@ -106,6 +109,14 @@ class HostProvider(ABC):
     @abstractmethod
     async def clean_up(self, record: HostRecord) -> None:
         """Remove what a stopped instance has outside its directory."""
+
+    @abstractmethod
+    async def measure_disk(self, name: str) -> int:
+        """Return the bytes that an instance has written. Raises `NotFound`."""
+
+    def get_storage_directory(self) -> Path:
+        """Return the directory below which instances write. It may not exist yet."""
+        return self._directory
 
     async def create_record(self, spec: InstanceSpec) -> HostRecord:
         """Return the record of a new instance, which is stored before anything else is created."""
@@ -215,6 +226,30 @@ class HostProvider(ABC):
         """Return nothing: there are no volumes."""
         return {}
 
+    async def is_disk_local(self) -> bool:
+        """Return True."""
+        return True
+
+    async def read_free_bytes(self) -> int:
+        """Return the free space of the file system to which instances write."""
+        path = self.get_storage_directory()
+        return await self.run_blocking(
+            lambda: shutil.disk_usage(next(filter(Path.exists, (path, *path.parents)))).free
+        )
+
+    async def measure_storage(self, names: Collection[str]) -> dict[str, dict[str, int]]:
+        """Measure what instances have written."""
+        sizes = {}
+        for name in names:
+            with suppress(NotFound):
+                sizes[name] = {f"{self._owner}/{name}": await self.measure_disk(name)}
+        self._storage_sizes = sizes
+        return sizes
+
+    async def kill(self, name: str) -> None:
+        """Send SIGKILL to all processes of the instance."""
+        self.get_program(await self.require_record(name)).kill()
+
     async def stop(self, name: str) -> bool:
         """Send SIGTERM to all processes of the instance, and SIGKILL after its grace period."""
         return await self.get_program(await self.require_record(name)).stop()
@@ -269,7 +304,7 @@ class HostProvider(ABC):
             running = {name: s.start for name, s in statuses.items() if s.start and s.state == "running"}
             return self._sampler.sample_usage(owner, running)
 
-        return await self.run_blocking(sample)
+        return add_storage_usage(await self.run_blocking(sample), self._storage_sizes)
 
     async def events(self, owner: str) -> AsyncIterator[ProviderEvent]:
         """Poll the owner's instances, and report their changes."""
@@ -299,7 +334,7 @@ class HostProvider(ABC):
         """Return a provider that sees only the instances of `owner`. It has the same capabilities."""
         partition = copy.copy(self)
         partition._owner, partition._secrets, partition._epochs = owner, secrets, {}
-        partition._is_borrowed = True
+        partition._is_borrowed, partition._storage_sizes = True, {}
         return cast(ProviderPartition, partition)
 
     async def get_newest_epoch(self, app: str) -> int:

@@ -161,6 +161,10 @@ class SupervisedProgram:
         ended = self.read_status().exit
         return bool(ended and ended.is_forced)
 
+    def kill(self) -> None:
+        """Have the program killed without its grace period, if it runs."""
+        self._write_control(b"kill")
+
     async def read_log(self, instance: str, query: LogQuery) -> AsyncIterator[LogLine]:
         """Stream the log, oldest line first. Following ends when the program has exited."""
         reader = _LogReader(self.directory, query.since)

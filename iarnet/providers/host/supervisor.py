@@ -160,9 +160,11 @@ class _Supervisor:
         while True:
             timeout_s = _TICK_S if self._kill_at is None else _STOP_TICK_S
             ready = select.select([self._control, self._wakeup, *self._streams], [], [], timeout_s)[0]
-            for each in {self._control, self._wakeup}.intersection(ready):
-                os.read(each, 4096)
+            if self._wakeup in ready:
+                os.read(self._wakeup, 4096)
             if self._control in ready:
+                if b"kill" in os.read(self._control, 4096):
+                    self._kill_at, self._is_signaled = time.monotonic(), True
                 self._begin_stop()
             self._copy_output(ready)
             while (child := os.waitpid(-1, os.WNOHANG))[0]:

@@ -101,6 +101,10 @@ class ProcessProvider(HostProvider):
             await self.run_blocking(_kill_user, uid)
         await self.run_blocking(remove_directory, _get_files(record))
 
+    def get_storage_directory(self) -> Path:
+        """Return the parent of the work directories."""
+        return self._options.work_dir.absolute()
+
     async def measure_disk(self, name: str) -> int:
         """Return the size of the work, temporary and output directories."""
         return await self.run_blocking(measure_directory, _get_files(await self.require_record(name)) / "data")

@@ -54,6 +54,10 @@ def end_claim_attempt(task: Task, now: datetime) -> Task:
     """
     task = task.update_attempt(finished_at=now, error=_describe_end(task))
     last, finished = task.attempts[-1], {"message": "", "finished_at": now}
+    if last.was_filling_disk:
+        return task.update_attempt(is_retained=True).model_copy(
+            update=finished | {"state": "failed", "error": last.error}
+        )
     if task.is_stop_requested:
         return task.model_copy(update=finished | {"state": "stopped", "error": STOPPED})
     was_stable = last.started_at is not None and now - last.started_at >= timedelta(seconds=STABLE_RUN_S)

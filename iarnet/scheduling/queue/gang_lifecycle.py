@@ -23,7 +23,7 @@ def settle_gang(members: Sequence[Task], now: datetime) -> list[Task]:
     A request to stop one applies to all, and a failure interrupts the others. While the gang has retries left, a
     member that has succeeded does not finish before the others have.
     """
-    if any(each.is_stop_requested or (each.state == "stopped" and _has_retries(each)) for each in members):
+    if any(each.is_stop_requested or _has_forgone_retries(each) for each in members):
         return [request_stop(each, now) for each in members]
     if not all(each.attempts for each in members):
         return list(members)
@@ -44,6 +44,11 @@ def _settle_member(member: Task, cause: str | None, now: datetime, *, has_ended:
         return member.model_copy(update=ended | {"state": "succeeded", "message": ""})
     waiting = {"state": "queued", "message": ""} if cause else {"state": "blocked", "message": _AWAITS_MEMBERS}
     return member.model_copy(update=waiting | {"exit_code": None, "finished_at": None})
+
+
+def _has_forgone_retries(member: Task) -> bool:
+    was_filling_disk = member.state == "failed" and any(each.was_filling_disk for each in member.attempts)
+    return (member.state == "stopped" or was_filling_disk) and _has_retries(member)
 
 
 def _has_retries(member: Task) -> bool:

@@ -12,6 +12,7 @@ from iarnet.models.lease import Lease
 from iarnet.models.preemption import Preemption
 from iarnet.models.quantity import format_size
 from iarnet.models.task import (
+    DISK_PRESSURE_CODE,
     GANG_FAILED_CODE,
     PREEMPTED_CODE,
     Task,
@@ -95,6 +96,8 @@ def record_exit(task: Task, instance: Instance) -> Task:
     task = task.update_attempt(exit_code=instance.exit_code)
     if instance.preemption and (verdict := find_interruption(task := mark_preempted(task, instance.preemption))):
         return decide_attempt(task, *verdict)
+    if instance.storage_stop:
+        task = record_storage_stop(task, instance)
     if instance.exceeded_disk_limit:
         message = f"The task exceeded its disk limit of {format_size(task.spec.resources.storage_bytes)}."
         where, hint = "resources.storage_bytes", "Request more disk space."
@@ -109,6 +112,16 @@ def record_exit(task: Task, instance: Instance) -> Task:
         code, hint = "OutOfMemory", f"Request more than {format_size(task.spec.resources.memory_bytes)} of memory."
     message = f"The task {instance.exit_description}" + (f": {instance.message}" if instance.message else ".")
     return decide_attempt(task, "failed", TaskError(code=code, message=message, where=instance.name, hint=hint))
+
+
+def record_storage_stop(task: Task, instance: Instance) -> Task:
+    """Return the task with the outcome of the attempt whose instance has a `storage_stop`, if that is active."""
+    if not task.active_attempt or task.active_attempt.instance != instance.name:
+        return task
+    kept = "Its volumes are kept." if task.job else "Its files stay on the provider until the task is removed."
+    message, hint = f"The task {instance.exit_description}.", f"Write less, or request more storage. {kept}"
+    error = TaskError(code=DISK_PRESSURE_CODE, message=message, where=instance.name, hint=hint)
+    return decide_attempt(task, "failed", error)
 
 
 def describe_lost_device(instance: Instance) -> TaskError:
@@ -151,7 +164,11 @@ def will_retry(task: Task) -> bool:
     failed = attempt.outcome not in ("succeeded", "stopped") or (
         attempt.outcome == "stopped" and bool(attempt.failed_member)
     )
-    return failed and not task.is_stop_requested and len(task.attempts) <= task.spec.retries
+    return (
+        failed
+        and not (task.is_stop_requested or attempt.was_filling_disk)
+        and len(task.attempts) <= task.spec.retries
+    )
 
 
 def end_attempt(task: Task, now: datetime, *, is_retained: bool = False) -> Task:

@@ -4,7 +4,7 @@ import pytest
 
 from iarnet.errors import InsufficientCapacity
 from iarnet.models.preemption import Preemption
-from iarnet.models.task import Task, TaskOutcome
+from iarnet.models.task import DISK_PRESSURE_CODE, Task, TaskError, TaskOutcome
 from iarnet.models.task_queue import TaskAssignment
 from iarnet.scheduling.queue.task_lifecycle import (
     build_task_lease,
@@ -66,6 +66,16 @@ async def test_members_that_have_succeeded_finish_with_the_last_one(store: SqlSt
     await finish(store, members[1], "succeeded")
     assert await list_states(store) == ["succeeded", "succeeded", "queued"]
     assert [task.id for task, _ in await store.tasks.list_notices(10)] == [members[0].id], "its workflow waits"
+
+
+async def test_gang_does_not_wait_for_the_retry_of_a_member_that_filled_a_disk(store: SqlStore) -> None:
+    members = await store.tasks.submit(build_tasks(build_spec(count=2, gang=True, retries=1)))
+    assert await assign(store, members)
+    error = TaskError(code=DISK_PRESSURE_CODE, message="The task was stopped.")
+    await store.tasks.update(members[0].id, lambda current: decide_attempt(current, "failed", error))
+    await finish(store, members[1])
+    await finish(store, members[0], "failed")
+    assert await list_states(store) == ["failed", "stopped"]
 
 
 async def test_stopping_one_member_stops_all(store: SqlStore) -> None:

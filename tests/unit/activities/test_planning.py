@@ -177,14 +177,6 @@ async def deploy_and_import_another(harness: PlanningHarness, tmp_path: Path) ->
     await harness.import_and_analyze(source)
 
 
-async def test_plan_warns_that_storage_is_not_enforced(harness: PlanningHarness, tmp_path: Path) -> None:
-    await harness.set_provider_status(one="active")
-    components = worker("db", resources="{storage: 8Mi}"), worker("web")
-    await harness.import_and_analyze(application(tmp_path / "repository", *components))
-    plan = await harness.deploy(ChangeRequest(app="shop"))
-    assert [note.partition(":")[0] for note in plan.notes] == ["db.storage is not enforced"]
-
-
 async def test_migration_moves_deployed_revision_off_lost_provider(harness: PlanningHarness, tmp_path: Path) -> None:
     await harness.set_provider_status(one="active")
     await deploy_and_import_another(harness, tmp_path)

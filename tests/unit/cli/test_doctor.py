@@ -215,3 +215,18 @@ def test_reports_data_directory_of_another_format(run_doctor, tmp_path):
     (tmp_path / "old" / "node.lock").write_text("17")
     check = run_doctor(data_dir=str(tmp_path / "old"))["data directory"]
     assert (check.state, "incompatible version" in check.message) == ("fail", True)
+
+
+@pytest.mark.parametrize(
+    ("info", "reason"),
+    [
+        ({"SecurityOptions": ["name=rootless"]}, "rootless"),
+        ({"PidsLimit": False}, "lacks a cgroup controller"),
+        ({"CgroupDriver": "systemd", "CgroupVersion": "1"}, "cgroup v1"),
+    ],
+)
+def test_says_why_builds_cannot_be_limited(run_doctor, engine, info, reason):
+    address, responses = engine
+    responses["info"] |= dict.fromkeys(("MemoryLimit", "CpuCfsQuota", "PidsLimit"), True) | info
+    check = run_doctor(docker__host=address)["build limits"]
+    assert (check.state, reason in check.message, bool(check.fix)) == ("warn", True, True)

@@ -10061,7 +10061,8 @@ export interface components {
          *     `state` compares running instances with `replicas`; `phase` and `detail` describe a deployment in progress.
          *     For a `degraded` component, `detail` may instead name the unreachable provider that it waits for.
          *     `on_all_interfaces` lists the `addresses` that are not limited to one address of the host. `traffic` is null if
-         *     the gateway has proxied no traffic to it.
+         *     the gateway has proxied no traffic to it. `storage_bytes` is the size of the volumes, writable layers and logs of
+         *     its running instances; it is null in lists, and until it has been measured.
          */
         ComponentView: {
             /** Name */
@@ -10119,6 +10120,8 @@ export interface components {
              */
             instances: components["schemas"]["Instance"][];
             traffic: components["schemas"]["RecentTraffic"] | null;
+            /** Storage Bytes */
+            storage_bytes: number | null;
         };
         /**
          * ComputeResource
@@ -13420,6 +13423,7 @@ export interface components {
          *     `volumes` holds the keys of the volumes that it mounts, including image volumes (see `iarnet.models.volume`).
          *     `is_restarting` means that it does not run now, but that its platform will start it without being asked.
          *     `exceeded_disk_limit` means that its platform has ended it for that reason, whatever its exit code.
+         *     `storage_stop` says why it was killed to keep its disk from filling up. Only a user starts it again.
          *     `devices` are those that it has, and `device_problem`, which only `inspect` reports, says that one has failed.
          *     `preemption` says for which work the owner of a peer's provider stops it.
          *     `notes` are for the user, and only the result of deploying the instance has any.
@@ -13515,6 +13519,11 @@ export interface components {
              * @default false
              */
             exceeded_disk_limit: boolean;
+            /**
+             * Storage Stop
+             * @default
+             */
+            storage_stop: string;
             /**
              * Is Restarting
              * @default false
@@ -21297,7 +21306,7 @@ export interface components {
              * Metric
              * @enum {string}
              */
-            metric: "cpu_millis" | "memory_bytes" | "received_bytes_per_s" | "sent_bytes_per_s" | "requests_per_s" | "error_share" | "mean_s" | "p95_s" | "memory_percent" | "down_replicas" | "certificate_days_left" | "receiver_failures" | "disk_percent" | "host_cpu_percent" | "host_memory_percent" | "peer_down" | "provider_down" | "controller_failing";
+            metric: "cpu_millis" | "memory_bytes" | "received_bytes_per_s" | "sent_bytes_per_s" | "requests_per_s" | "error_share" | "mean_s" | "p95_s" | "memory_percent" | "storage_percent" | "down_replicas" | "certificate_days_left" | "receiver_failures" | "disk_percent" | "host_cpu_percent" | "host_memory_percent" | "peer_down" | "provider_down" | "controller_failing";
             /** Above */
             above: number | null;
             /** Below */
@@ -22217,7 +22226,7 @@ export interface components {
              * Metric
              * @enum {string}
              */
-            metric: "cpu_millis" | "memory_bytes" | "received_bytes_per_s" | "sent_bytes_per_s" | "requests_per_s" | "error_share" | "mean_s" | "p95_s" | "memory_percent" | "down_replicas" | "certificate_days_left" | "receiver_failures" | "disk_percent" | "host_cpu_percent" | "host_memory_percent" | "peer_down" | "provider_down" | "controller_failing";
+            metric: "cpu_millis" | "memory_bytes" | "received_bytes_per_s" | "sent_bytes_per_s" | "requests_per_s" | "error_share" | "mean_s" | "p95_s" | "memory_percent" | "storage_percent" | "down_replicas" | "certificate_days_left" | "receiver_failures" | "disk_percent" | "host_cpu_percent" | "host_memory_percent" | "peer_down" | "provider_down" | "controller_failing";
             /** Above */
             above?: number | null;
             /** Below */

@@ -21,6 +21,7 @@ export const USAGE_METRICS: readonly UsageMetric[] = [
 export const PROJECT_METRICS: readonly Metric[] = [
   ...USAGE_METRICS,
   "memory_percent",
+  "storage_percent",
   "down_replicas",
   "certificate_days_left",
   "receiver_failures",

@@ -41,6 +41,7 @@ export function ComponentTable({ app, selected, onShowAll }: ComponentTableProps
             <Th>{t("state")}</Th>
             <Th>{t("overview.replicas")}</Th>
             <Th>{t("overview.requests")}</Th>
+            <Th>{t("overview.storage")}</Th>
             <Th>{t("overview.address")}</Th>
             <Th className="text-right">{t("actions")}</Th>
           </tr>
@@ -63,6 +64,15 @@ export function ComponentTable({ app, selected, onShowAll }: ComponentTableProps
         <ActionDialog action="restart" app={app.name} component={dialog.component.name} onClose={close} />
       )}
     </Card>
+  );
+}
+
+function StorageCell({ used, request }: { used: number | null; request: number }) {
+  if (used === null) return <Td className="text-muted max-sm:hidden">—</Td>;
+  return (
+    <Td className={request > 0 && used > request ? "text-danger" : "text-muted"}>
+      {request > 0 ? `${formatBytes(used)} / ${formatBytes(request)}` : formatBytes(used)}
+    </Td>
   );
 }
 
@@ -100,6 +110,7 @@ function ComponentRow({
           : `${instances.filter(({ state }) => state === "running").length} / ${component.replicas}`}
       </Td>
       <Td className="text-muted">{`${formatCores(resources.cpu_millis / 1000)} · ${formatBytes(resources.memory_bytes)}`}</Td>
+      <StorageCell used={component.storage_bytes} request={resources.storage_bytes * component.replicas} />
       <Td className={addresses.length === 0 ? "max-sm:hidden" : undefined}>
         <div className="flex flex-col">
           {addresses.map((url) => (

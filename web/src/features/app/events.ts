@@ -1,7 +1,7 @@
 import type { Tone } from "@/components";
 
 const TONES: readonly [RegExp, Tone][] = [
-  [/\b(failed|killed|lost|unhealthy|unavailable|crash-loop|exited)\b/, "danger"],
+  [/\b(failed|killed|lost|unhealthy|unavailable|crash-loop|storage-stopped|exited)\b/, "danger"],
   [/\b(rolled-back|degraded|restarted|cancelled|suspended|waiting)\b/, "warning"],
   [/\b(succeeded|healthy|issued|recovered)\b/, "success"],
 ];

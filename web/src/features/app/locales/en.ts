@@ -150,6 +150,7 @@ export const en = {
     replicas: "Replicas",
     address: "Address",
     requests: "Reserved per replica",
+    storage: "Storage",
     restarts: "Restarts",
     uptime: "Uptime",
     cpu: "CPU",

@@ -152,6 +152,7 @@ export const zh: Translation<typeof en> = {
     replicas: "副本",
     address: "地址",
     requests: "每副本预留",
+    storage: "存储",
     restarts: "重启次数",
     uptime: "运行时间",
     cpu: "CPU",

@@ -1,0 +1,22 @@
+"""Borrowers' instances, as the owner's storage guard sees them."""
+
+from iarnet.federation.sharing.leases import LeaseService
+from iarnet.providers.base import StorageControl
+from iarnet.providers.storage import StorageWorkload
+from iarnet.store.base import Store
+
+
+async def list_borrowed_workloads(
+    store: Store, leases: LeaseService, provider: StorageControl
+) -> list[StorageWorkload]:
+    """List the instances that hold resources on a provider for other members."""
+    workloads = []
+    for lease in await store.peer_leases.list(provider_id=provider.info.id):
+        partition = leases.partitions.get(lease.scope)
+        if isinstance(own := partition.provider, StorageControl):
+            record = partition.record_storage_stop
+            workloads += [
+                StorageWorkload(own, entry.instance, entry.resources.storage_bytes, record, partition.owner)
+                for entry in await leases.accounting.list_entries(lease)
+            ]
+    return workloads
