@@ -35,6 +35,7 @@ FROM python:3.11-slim
 RUN apt-get update \
  && apt-get install --yes --no-install-recommends ca-certificates git openssh-client restic tini \
  && rm -rf /var/lib/apt/lists/* \
+ && touch /config.yaml \
  && useradd --uid 10001 --user-group --create-home --home-dir /var/lib/iarnet iarnet
 COPY --from=build /opt/iarnet /opt/iarnet
 COPY --from=project /project/opt/iarnet /opt/iarnet
@@ -43,7 +44,8 @@ ENV PATH=/opt/iarnet/bin:$PATH IARNET_DATA_DIR=/var/lib/iarnet \
     IARNET_INSECURE_LISTEN=true IARNET_DOCKER__HOST_NETWORK=false
 # A process task would end with this container, and would see its capacity wrongly.
 ENV IARNET_TASKS__PROCESS__ENABLED=false
-# The node reads config.yaml from its working directory.
+# Mount a configuration over this empty file.
+ENV IARNET_CONFIG=/config.yaml
 WORKDIR /
 VOLUME /var/lib/iarnet
 # The API, gRPC, and the node's authenticating proxies for Temporal's CLI and web UI.

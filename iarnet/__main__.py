@@ -1,6 +1,7 @@
 """Entry point of the `iarnet` command."""
 
 import gc
+import os
 import sys
 from collections.abc import Callable
 
@@ -31,4 +32,7 @@ def _load_program(arguments: list[str]) -> Callable[[], None]:
 
 
 if __name__ == "__main__":
+    # `python -m` searches the working directory first, where a repository's `yaml.py` would replace the library.
+    if sys.path[0] == os.getcwd() != os.path.dirname(os.path.dirname(__file__)):
+        del sys.path[0]
     main()

@@ -77,6 +77,8 @@ def run_program(program: Callable[[], object]) -> None:
     """Run a command as the whole program of this process."""
     # gRPC's core bypasses the log, and would print a line for every failed TLS handshake of a stranger.
     os.environ.setdefault("GRPC_VERBOSITY", "ERROR")
+    # An empty or relative entry would find `git` or `ssh` in the working directory, also for child processes.
+    os.environ["PATH"] = os.pathsep.join(filter(os.path.isabs, os.get_exec_path())) or os.defpath
     try:
         program()
     finally:
@@ -136,7 +138,7 @@ def _create_session(
     ] = None,
     config: Annotated[
         Path | None,
-        typer.Option(metavar="FILE", help="Configuration file. Defaults to IARNET_CONFIG or ./config.yaml."),
+        typer.Option(metavar="FILE", help="Configuration file. Defaults to IARNET_CONFIG."),
     ] = None,
     data_dir: Annotated[Path | None, typer.Option(metavar="DIR", help="The node's data directory.")] = None,
     version: Annotated[

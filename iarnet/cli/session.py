@@ -11,13 +11,14 @@ import typer
 
 from iarnet.cli.output import ConsoleOutput
 from iarnet.config import locations
-from iarnet.errors import InvalidConfig, InvalidInput, NodeUnreachable, Unauthorized
+from iarnet.errors import InvalidInput, NodeUnreachable, Unauthorized
 from iarnet.runtime.address_file import read_live_address
 
 if TYPE_CHECKING:
     from iarnet.cli.client import ApiClient
     from iarnet.cli.contexts import Context, ContextFile
     from iarnet.config.settings import LoadedSettings, Settings
+    from iarnet.config.sources import ConfigLayer
 
 # Whoever sets one of these means a specific node, whichever context is current.
 _NODE_VARIABLES = ("IARNET_TOKEN", "IARNET_DATA_DIR", "IARNET_CONFIG")
@@ -25,6 +26,7 @@ _NODE_VARIABLES = ("IARNET_TOKEN", "IARNET_DATA_DIR", "IARNET_CONFIG")
 _PLAIN_VARIABLES = {
     f"IARNET_{name}" for name in ("SERVER", "TOKEN", "PROJECT", "CONTEXT", "CONTEXTS_FILE", "DATA_DIR")
 }
+IGNORED_CONFIG_NOTE = "./config.yaml is not used; select it with --config"
 _NO_NODE_HINT = "Start one with `iarnet up`, or select one with --server and --token."
 
 
@@ -48,26 +50,47 @@ class CliSession:
     context: str | None = None
     project: str | None = None
 
-    def load(self, flags: Mapping[str, Any] | None = None) -> "LoadedSettings":
-        """Load and validate all settings. Raises `InvalidConfig`."""
-        from iarnet.config.settings import load_settings
+    def load(
+        self,
+        flags: Mapping[str, Any] | None = None,
+        *,
+        config: "ConfigLayer | None" = None,
+        defaults: "ConfigLayer | None" = None,
+    ) -> "LoadedSettings":
+        """Load the settings as `load_settings` does, never from the working directory. Raises `InvalidConfig`."""
+        from iarnet.config.settings import load_settings, parse_config_file
+        from iarnet.config.sources import read_config_text
 
-        config = self.config or (Path(text) if (text := self.environ.get("IARNET_CONFIG")) else None)
-        overrides = {"data_dir": str(self.data_dir) if self.data_dir else None}
-        return load_settings(config, self.environ, overrides | dict(flags or {}), cwd=self.cwd)
+        if config is None and not self.selected_config and (copy := self.confirmed_config):
+            config = parse_config_file(self.cwd / locations.CONFIG_FILE_NAME, read_config_text(copy))
+        overrides = {"data_dir": str(self.data_dir) if self.data_dir else None, **(flags or {})}
+        return load_settings(self.selected_config or config, self.environ, overrides, defaults=defaults)
 
     @cached_property
     def settings(self) -> "Settings":
-        """Settings for client commands. An unrelated `config.yaml` in the working directory is ignored."""
-        from iarnet.config.settings import load_settings
+        """Settings for client commands."""
+        return self.load().settings
 
-        try:
-            return self.load().settings
-        except InvalidConfig:
-            if self.config or self.environ.get("IARNET_CONFIG"):
-                raise
-            flags = {"data_dir": str(self.data_dir) if self.data_dir else None}
-            return load_settings(None, self.environ, flags, cwd=self.cwd / "nowhere").settings
+    @property
+    def selected_config(self) -> Path | None:
+        """The file that `--config` or IARNET_CONFIG names."""
+        if self.config or not (name := self.environ.get("IARNET_CONFIG")):
+            return self.config
+        # The image names an empty file, which must not hide that in the data directory unless a mount replaces it.
+        return None if os.path.isfile(name) and not os.path.getsize(name) else Path(name)
+
+    @property
+    def confirmed_config(self) -> Path | None:
+        """The user's copy of `./config.yaml`, if they have confirmed that file when starting a node."""
+        copy = locations.get_confirmed_copy(self.environ, self.cwd)
+        return copy if os.path.isfile(copy) and os.path.isfile(self.cwd / locations.CONFIG_FILE_NAME) else None
+
+    @property
+    def ignores_config_file(self) -> bool:
+        """Whether the user may expect `./config.yaml` to apply, although it does not."""
+        is_present = os.path.isfile(self.cwd / locations.CONFIG_FILE_NAME)
+        is_selected = self.config or self.environ.get("IARNET_CONFIG") or self.confirmed_config
+        return is_present and not is_selected and self.cwd != self.settings.data_dir
 
     @cached_property
     def client(self) -> "ApiClient":
@@ -157,7 +180,7 @@ class CliSession:
         data_dir = Path(named or locations.get_default_data_dir(self.environ))
         variables = {name for name in self.environ if name.startswith("IARNET_")}
         is_plain = not self.config and variables <= _PLAIN_VARIABLES and data_dir.is_absolute()
-        if is_plain and not locations.find_config_file(self.cwd, data_dir):
+        if is_plain and not self.confirmed_config and not locations.find_config_file(data_dir):
             return _NodeFiles(data_dir / locations.ADDRESS_FILE_NAME, data_dir / locations.TOKEN_FILE_NAME, None)
         tls = self.settings.tls
         return _NodeFiles(

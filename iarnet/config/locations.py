@@ -2,9 +2,11 @@
 
 import os
 from collections.abc import Mapping
+from hashlib import sha256
 from pathlib import Path
 
 ADDRESS_FILE_NAME, TOKEN_FILE_NAME = "address", "token"
+CONFIG_FILE_NAME = "config.yaml"
 
 
 def get_default_data_dir(environ: Mapping[str, str]) -> Path:
@@ -13,9 +15,15 @@ def get_default_data_dir(environ: Mapping[str, str]) -> Path:
     return Path(base) / "iarnet"
 
 
-def find_config_file(cwd: Path, data_dir: Path) -> Path | None:
+def find_config_file(data_dir: Path) -> Path | None:
     """Return the configuration file that applies unless one is selected, or None."""
-    return next((f for f in (cwd / "config.yaml", data_dir / "config.yaml") if f.is_file()), None)
+    return file if (file := data_dir / CONFIG_FILE_NAME).is_file() else None
+
+
+def get_confirmed_copy(environ: Mapping[str, str], directory: Path) -> Path:
+    """Return where the user's copy of a directory's `config.yaml` is kept once they have confirmed that file."""
+    name = sha256(os.fsencode(directory)).hexdigest()[:32]
+    return get_contexts_file(environ).parent / "confirmed" / f"{name}.yaml"
 
 
 def get_contexts_file(environ: Mapping[str, str]) -> Path:

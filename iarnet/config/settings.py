@@ -60,7 +60,8 @@ from iarnet.config.sources import (
     ConfigOrigin,
     ConfigValue,
     mask_secrets,
-    read_config_file_layer,
+    parse_config_file_layer,
+    read_config_text,
     read_env_config_layer,
     read_flag_config_layer,
 )
@@ -72,6 +73,8 @@ from iarnet.models.base import Value
 from iarnet.models.quantity import Millis, format_milli_units, format_size
 from iarnet.models.scheduler import NodeLocation, PlacementContext, ProviderAttributes
 from iarnet.models.service_registry import ExternalServiceName, ServiceDeclaration
+
+_PROGRAM_KEY_SUFFIXES = (".binary", ".restic", ".bubblewrap")
 
 
 class Settings(Value):
@@ -241,32 +244,52 @@ class LoadedSettings:
 
     @property
     def config_files(self) -> tuple[Path, ...]:
-        """The files from which any setting was read."""
-        return tuple({Path(origin.name).absolute() for origin in self.origins.values() if origin.source == "file"})
+        """The files from which any setting was read, starting with that in the data directory."""
+        files = {Path(origin.name).absolute() for origin in self.origins.values() if origin.source == "file"}
+        return tuple(sorted(files, key=lambda file: file.parent != self.settings.data_dir))
 
 
 def load_settings(
-    config_file: Path | None, environ: Mapping[str, str], flags: Mapping[str, Any], *, cwd: Path | None = None
+    config: Path | ConfigLayer | None,
+    environ: Mapping[str, str],
+    flags: Mapping[str, Any],
+    *,
+    defaults: ConfigLayer | None = None,
 ) -> LoadedSettings:
     """Merge and validate the defaults, the configuration file, environment variables and flags.
 
-    Without `config_file`, use `config.yaml` in `cwd` or else in the data directory, if either exists.
+    `config` is a file or its parsed content. Without it, use `config.yaml` in the data directory, if that exists.
+    `defaults` override only the built-in defaults.
 
     Raises:
         InvalidConfig: A key is unknown, a value is invalid, or the file cannot be read.
     """
-    known = {name: _collection_kind(f) for name, f in list_config_keys().items()}
+    known = _list_collection_kinds()
     overrides = read_env_config_layer(environ, known) | read_flag_config_layer(flags, known)
     data_dir = overrides["data_dir"].value if "data_dir" in overrides else get_default_data_dir(environ)
-    file = config_file or find_config_file(cwd or Path(), Path(str(data_dir)).expanduser())
+    if config is None:
+        config = find_config_file(Path(str(data_dir)).expanduser()) or {}
+    if isinstance(config, Path):
+        config = parse_config_file(config, read_config_text(config))
     layer = _read_standard_variables(environ) | {"data_dir": ConfigValue(str(data_dir), ConfigOrigin())}
-    layer |= (read_config_file_layer(file, known) if file else {}) | overrides
+    layer |= (defaults or {}) | config | overrides
     layer = {key: _normalize(key, entry) for key, entry in layer.items()}
     settings = _validate(layer)
     if aliased := _resolve_agent_aliases(settings, layer):
         layer |= aliased
         settings = _validate(layer)
     return LoadedSettings(settings, {key: layer[key].origin if key in layer else ConfigOrigin() for key in known})
+
+
+def parse_config_file(file: Path, text: str) -> ConfigLayer:
+    """Parse `text` as the content of `file`, without validating the values. Raises `InvalidConfig`."""
+    return parse_config_file_layer(file, text, _list_collection_kinds())
+
+
+def is_secret_key(key: str) -> bool:
+    """Return whether the value of a dotted key must not be shown."""
+    field = list_config_keys().get(key)
+    return field is not None and SecretStr in (field.annotation, *get_args(field.annotation))
 
 
 def list_config_keys() -> dict[str, FieldInfo]:
@@ -334,6 +357,10 @@ def _walk_keys(model: type[BaseModel], prefix: str) -> Iterator[tuple[str, Field
             yield key, field
 
 
+def _list_collection_kinds() -> dict[str, CollectionKind]:
+    return {key: _collection_kind(field) for key, field in list_config_keys().items()}
+
+
 def _collection_kind(field: FieldInfo) -> CollectionKind:
     kind = get_origin(field.annotation)
     return "list" if kind is tuple else "mapping" if kind is dict else ""
@@ -343,7 +370,9 @@ def _normalize(key: str, entry: ConfigValue) -> ConfigValue:
     field = list_config_keys()[key]
     if Millis in get_args(field.annotation) or field.alias in ("cpu", "gpu"):
         return replace(entry, value=str(entry.value))  # in YAML 8 means cores, not millicores
-    if not isinstance(entry.value, str) or not _is_path(field) or entry.value.startswith("~"):
+    if not isinstance(entry.value, str) or entry.value.startswith("~"):
+        return entry
+    if not (_is_path(field) or (key.endswith(_PROGRAM_KEY_SUFFIXES) and "/" in entry.value)):
         return entry
     # Resolve a relative path against its file, so that it does not depend on the working directory.
     base = Path(entry.origin.name).parent if entry.origin.source == "file" else Path()
@@ -403,16 +432,11 @@ def _to_config_error(error: ValidationError, layer: ConfigLayer) -> InvalidConfi
         key = next((k for k in layer if f"{loc}.".startswith(f"{k}.") or k.startswith(f"{loc}.")), loc)
         origin = layer[key].origin if key in layer else ConfigOrigin()
         where = where or str(origin)
-        shown = {**problem, "input": "***"} if _is_secret(loc) else problem
+        shown = {**problem, "input": "***"} if is_secret_key(loc) else problem
         lines.append(f"`{loc}` {_describe_problem(shown)} ({origin})")
     return InvalidConfig(
         "\n".join(lines), where=where, hint="See docs/configuration.md for the valid values of each key."
     )
-
-
-def _is_secret(key: str) -> bool:
-    field = list_config_keys().get(key)
-    return field is not None and SecretStr in (field.annotation, *get_args(field.annotation))
 
 
 def _describe_problem(problem: Mapping[str, object]) -> str:

@@ -53,13 +53,13 @@ ConfigKeys = Mapping[str, CollectionKind]
 ConfigLayer = dict[str, ConfigValue]
 
 
-def read_config_file_layer(path: Path, keys: ConfigKeys) -> ConfigLayer:
-    """Read a YAML configuration file. Relative paths in it are not resolved.
+def parse_config_file_layer(path: Path, text: str, keys: ConfigKeys) -> ConfigLayer:
+    """Parse the text of a YAML configuration file. Relative paths in it are not resolved.
 
     Raises:
-        InvalidConfig: The file is unreadable or malformed, or a key is unknown or duplicated.
+        InvalidConfig: The text is malformed, or a key is unknown or duplicated.
     """
-    loader = yaml.SafeLoader(_read_text(path))
+    loader = yaml.SafeLoader(text)
     try:
         root = loader.get_single_node()
         return {} if root is None else _flatten(loader, root, path, keys)
@@ -112,7 +112,8 @@ def read_flag_config_layer(flags: Mapping[str, Any], keys: ConfigKeys) -> Config
     return layer
 
 
-def _read_text(path: Path) -> str:
+def read_config_text(path: Path) -> str:
+    """Return the text of a configuration file. Raises `InvalidConfig`."""
     try:
         return path.read_text(encoding="utf-8")
     except FileNotFoundError as error:

@@ -106,7 +106,7 @@ def test_configured_timeout_must_be_below_activity_timeout(tmp_path: Path, key: 
     name = f"IARNET_{key.upper().replace('.', '__')}"
     given = f"{OPTIONS[within]['start_to_close_timeout'].total_seconds():g}"
     with pytest.raises(InvalidConfig, match=rf"{key}.* must be less than or equal to \d+, not .*{given}"):
-        load_settings(None, {"HOME": str(tmp_path), name: given}, {}, cwd=tmp_path)
+        load_settings(None, {"HOME": str(tmp_path), name: given}, {})
 
 
 @pytest.mark.parametrize("name", ["BUILD_OPTIONS", "DEPLOY_OPTIONS", "REMOVE_OPTIONS", "PREPARE_OPTIONS"])

@@ -51,7 +51,7 @@ def _server_setups(shared: Topology) -> dict[str, dict[str, Any]]:
     setups: dict[str, dict[str, Any]] = {_BASELINE: {}}
     for database, name in (("half", "Temporal on PostgreSQL"), ("whole", "Temporal and store on PostgreSQL")):
         environment = shared.isolated_settings(database)
-        temporal = load_settings(None, environment, {}, cwd=shared.directory).settings.temporal
+        temporal = load_settings(None, environment, {}).settings.temporal
         temporal = temporal.model_copy(update={"port": 0})
         setups[name] = {"temporal": temporal}
         if database == "whole":

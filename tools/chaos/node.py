@@ -31,9 +31,7 @@ def run_node(role: ProcessRole = "node", provider: Callable[[Settings], Provider
     """Run the process until SIGTERM. Print `READY_MESSAGE` once it has started."""
     environ = dict(os.environ)
     settings = roles.apply_process_role(
-        node_mode.resolve_node_mode(
-            load_settings(None, environ, {}, cwd=Path.cwd()).settings, node_mode.NodeEnvironment()
-        ),
+        node_mode.resolve_node_mode(load_settings(None, environ, {}).settings, node_mode.NodeEnvironment()),
         role,
     )
     logging.configure_logging(settings.logging)

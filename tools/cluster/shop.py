@@ -37,7 +37,7 @@ async def build_images(
     """
     with tempfile.TemporaryDirectory() as directory:
         flags = {"data_dir": directory, "git.allow_file": True}
-        settings = load_settings(None, environment, flags, cwd=Path(directory)).settings
+        settings = load_settings(None, environment, flags).settings
         no_secrets = EncryptedSecretStore(MemoryCiphertextStore(), secrets.token_bytes(32))
         sources = create_source_store(settings, no_secrets, Path(directory) / "sources")
         builder = create_builder(settings, sources, no_secrets, utc_now, docker_url, check_pull=allow_any_pull)

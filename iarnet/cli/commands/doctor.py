@@ -5,7 +5,7 @@ import typer
 from iarnet.cli.doctor.result import DoctorCheckContext, DoctorCheckResult
 from iarnet.cli.exit_codes import EXIT_FAILED, EXIT_OK
 from iarnet.cli.output import colorize_status
-from iarnet.cli.session import CliSession, get_session
+from iarnet.cli.session import IGNORED_CONFIG_NOTE, CliSession, get_session
 from iarnet.config.settings import LoadedSettings, load_settings
 from iarnet.errors import InvalidConfig
 
@@ -26,7 +26,7 @@ def run_doctor(ctx: typer.Context) -> None:
     found = (
         [config_error]
         if config_error
-        else [DoctorCheckResult(name="configuration", state="ok", message=_describe_config_source(loaded))]
+        else [DoctorCheckResult(name="configuration", state="ok", message=_describe_config_source(session, loaded))]
     )
     found += run_doctor_checks(machine)
     failed = [check for check in found if check.state == "fail"]
@@ -46,13 +46,14 @@ def _load_config(session: CliSession) -> tuple[LoadedSettings, DoctorCheckResult
     except InvalidConfig as error:
         message = f"{error.message} ({error.where})" if error.where not in error.message else error.message
         environ = {key: value for key, value in session.environ.items() if not key.startswith("IARNET_")}
-        defaults = load_settings(None, environ, {}, cwd=session.cwd / "nowhere")
+        defaults = load_settings({}, environ, {})
         return defaults, DoctorCheckResult(name="configuration", state="fail", message=message, fix=error.hint)
 
 
-def _describe_config_source(loaded: LoadedSettings) -> str:
+def _describe_config_source(session: CliSession, loaded: LoadedSettings) -> str:
     files = {o.name for o in loaded.origins.values() if o.source == "file"}
-    return f"loaded from {', '.join(sorted(files))}" if files else "no configuration file; using defaults"
+    source = f"loaded from {', '.join(sorted(files))}" if files else "no configuration file; using defaults"
+    return f"{source} ({IGNORED_CONFIG_NOTE})" if session.ignores_config_file else source
 
 
 def _base_url(loaded: LoadedSettings) -> str:

@@ -14,6 +14,7 @@ from iarnet.cli.arguments import is_app_name, parse_key_values
 from iarnet.cli.exit_codes import EXIT_FAILED, EXIT_OK
 from iarnet.cli.respawn import fork_with_respawn
 from iarnet.cli.session import CliSession, get_session
+from iarnet.cli.working_directory import load_node_settings
 from iarnet.config.settings import LoadedSettings, get_config_value, list_config_keys
 from iarnet.config.sources import mask_secrets
 from iarnet.models.change_lock import change_workflow_id
@@ -78,7 +79,8 @@ def show_config(
     These are the values that `iarnet up` would use with the same options. Passwords are masked.
     """
     session = get_session(ctx)
-    loaded = session.load(_config_flags(mode, listen_addr, peer_listen_addr, initial_peers, option))
+    flags = _config_flags(mode, listen_addr, peer_listen_addr, initial_peers, option)
+    loaded = load_node_settings(session, flags, is_starting=False)
     rows = _config_rows(loaded)
     if session.output.json:
         return session.output.print_json(
@@ -128,7 +130,7 @@ def replay_run(
 
 
 def _run_role(session: CliSession, role: "ProcessRole", flags: dict[str, Any]) -> None:
-    loaded = session.load(flags)
+    loaded = load_node_settings(session, flags, is_starting=True)
     with _pause_gc(), _hide_modules("grpc"):
         from workers.node import main as run_node
 

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from iarnet.cli.session import CliSession, get_session
+from iarnet.cli.session import IGNORED_CONFIG_NOTE, CliSession, get_session
 from iarnet.config.settings import LoadedSettings, Settings
 from iarnet.errors import BackupError, InvalidInput, NotFound
 from iarnet.models.quantity import format_size
@@ -155,6 +155,8 @@ def load_local_settings(session: CliSession) -> LoadedSettings:
     if session.server or session.context:
         hint = "Run it on the node's machine, and select the node with --data-dir or --config."
         raise InvalidInput("This command does not work through a node's API.", where="--server", hint=hint)
+    if session.ignores_config_file and not session.output.json:
+        session.output.print_note(f"warning: {IGNORED_CONFIG_NOTE}.", style="yellow")
     return session.load()
 
 

@@ -42,7 +42,8 @@ class ConsulNode(ClusterNode):
         (self.directory / "config.yaml").write_text(DOCUMENTED_CONFIG)
         (self.directory / "hosts").write_text(f"127.0.0.1 localhost\n{CONSUL_IP} consul\n")
         run = partial(run_with_hosts_file, self.host, self.directory / "hosts")
-        return node_fork.fork(run, {"IARNET_RESPAWN": "false"} | self.environment, self.directory, self.log)
+        variables = {"IARNET_RESPAWN": "false", "IARNET_CONFIG": "config.yaml"}
+        return node_fork.fork(run, variables | self.environment, self.directory, self.log)
 
     def list_addresses(self) -> set[str]:
         nodes = self.api("GET", "/peer/nodes").json()["nodes"]

@@ -182,7 +182,7 @@ def check_life_cycle(running: NodeProcess, repositories: Path, docker_url: str, 
 
 async def get_connection_error(directory: Path, temporal: dict[str, str]) -> IarnetError:
     environ = {**variables(temporal | OPT_OUT), "IARNET_DATA_DIR": str(directory)}
-    settings = load_settings(None, environ, {}, cwd=directory).settings
+    settings = load_settings(None, environ, {}).settings
     with pytest.raises(IarnetError) as refused:
         async with connect_temporal(settings, "test@1"):
             pass

@@ -419,7 +419,7 @@ def test_chart_gives_only_the_node_credentials_for_temporal(method: str, file: s
     node, ui = rendered["StatefulSet"]["spec"]["template"]["spec"]["containers"]
     (tmp_path / "config.yaml").write_text(rendered["ConfigMap"]["data"]["config.yaml"])
     environ = {each["name"]: each["value"] for each in node["env"] if "value" in each}
-    temporal = load_settings(None, environ, {}, cwd=tmp_path).settings.temporal
+    temporal = load_settings(tmp_path / "config.yaml", environ, {}).settings.temporal
     (mount,) = (each["mountPath"] for each in node["volumeMounts"] if each["name"] == "temporal")
     assert (temporal.api_key_file or temporal.tls.key_file) == Path(mount, file)
     assert temporal.ui_url == f"https://{rendered['Ingress']['spec']['rules'][-1]['host']}" == "https://runs.example"

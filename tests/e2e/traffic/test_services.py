@@ -71,7 +71,9 @@ def site(tmp_path_factory: pytest.TempPathFactory, docker_url: str) -> Iterator[
         (closed := stack.enter_context(socket.socket())).bind(("127.0.0.1", 0))
         ports = {name: each.port for name, each in backends.items()}
         (directory / "config.yaml").write_text(EXAMPLES.format(**ports, closed=closed.getsockname()[1]))
-        node = stack.enter_context(run_node(directory, docker_url, **LISTENERS))
+        node = stack.enter_context(
+            run_node(directory, docker_url, IARNET_CONFIG=str(directory / "config.yaml"), **LISTENERS)
+        )
         yield Site(node, stack.enter_context(connect(node)), backends)
 
 

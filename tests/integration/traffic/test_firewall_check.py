@@ -58,7 +58,7 @@ def test_detects_blocking_rule_and_suggests_working_fix(pool: str, verdict: str,
 def _run_firewall_check(pool: str, directory: Path) -> DoctorCheckResult:
     url = engine_url()
     flags = {"data_dir": str(directory), "docker.host": url, "docker.network_pool": pool}
-    settings = load_settings(None, {}, flags, cwd=directory).settings
+    settings = load_settings(None, {}, flags).settings
     found = {check.name: check for check in check_docker(DoctorCheckContext(settings, os.environ, running=False))}
     client = docker.APIClient(base_url=url, version="auto")
     mine = {"label": PROBE_LABEL}

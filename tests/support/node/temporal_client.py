@@ -18,6 +18,6 @@ async def connect_client(node: NodeProcess, identity: str | None = None) -> Clie
         http_connect_proxy_config=None if external else node.temporal_sockets.proxy,
         namespace=node.namespace,
         identity=identity,
-        tls=load_tls_config(load_settings(None, temporal, {}, cwd=node.directory).settings.temporal.tls),
+        tls=load_tls_config(load_settings(None, temporal, {}).settings.temporal.tls),
         data_converter=DATA_CONVERTER,
     )

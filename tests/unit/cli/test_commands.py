@@ -198,7 +198,7 @@ def test_ignores_unrelated_config_file(node, tmp_path, monkeypatch):
     (tmp_path / "config.yaml").write_text("theirs: 1")
     monkeypatch.chdir(tmp_path)
     assert node.call("status", "shop").exit_code == 0
-    assert node.call("config").exit_code == 3
+    assert node.call("config").exit_code == 0
     assert node.call("status", "shop", "--config", "config.yaml").exit_code == 3
 
 

@@ -24,7 +24,7 @@ def run_doctor(tmp_path, free_port):
         base |= {"docker.host": "none", "docker.network_pool": "203.0.113.0/24"}
         base |= {"temporal.port": 0, "temporal.ui_port": 0, "tasks.vm.enabled": False}
         keys = {key.replace("__", "."): value for key, value in flags.items()}
-        settings = load_settings(None, {}, base | keys, cwd=tmp_path).settings
+        settings = load_settings(None, {}, base | keys).settings
         machine = DoctorCheckContext(settings, environ or dict(os.environ), running)
         return {check.name: check for check in run_doctor_checks(machine)}
 

@@ -35,7 +35,7 @@ tasks:
 
 def load(tmp_path, text, **environ):
     (tmp_path / "config.yaml").write_text(text)
-    return load_settings(None, {"HOME": str(tmp_path), **environ}, {}, cwd=tmp_path)
+    return load_settings(tmp_path / "config.yaml", {"HOME": str(tmp_path), **environ}, {})
 
 
 def test_documented_section_sets_the_listen_address(tmp_path):

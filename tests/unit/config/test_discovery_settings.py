@@ -13,7 +13,7 @@ GUIDE = Path(__file__).parents[3] / "docs" / "how-to" / "discover-peers.md"
 
 def load(directory: Path, text: str, **environ: str) -> Settings:
     (directory / "config.yaml").write_text(text)
-    return load_settings(None, {"HOME": str(directory)} | environ, {}, cwd=directory).settings
+    return load_settings(directory / "config.yaml", {"HOME": str(directory)} | environ, {}).settings
 
 
 def test_snippets_of_the_requirements_load_unchanged(tmp_path: Path) -> None:

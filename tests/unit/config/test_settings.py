@@ -254,16 +254,16 @@ def test_remote_analyzer_token_requires_tls(load):
         load("analysis: {address: 'a:7', token_file: t}")
 
 
-def test_finds_file_in_working_directory_before_data_directory(tmp_path):
-    cwd, data = tmp_path / "here", tmp_path / "data"
-    for directory in (cwd, data):
-        directory.mkdir()
-    environ = HOME | {"IARNET_DATA_DIR": str(data)}
-    assert load_settings(None, environ, {}, cwd=cwd).settings.mode == ""
-    (data / "config.yaml").write_text("mode: k8s")
-    assert load_settings(None, environ, {}, cwd=cwd).settings.mode == "k8s"
-    (cwd / "config.yaml").write_text("mode: standalone")
-    assert load_settings(None, environ, {}, cwd=cwd).settings.mode == "standalone"
+def test_finds_file_in_data_directory(tmp_path):
+    environ = HOME | {"IARNET_DATA_DIR": str(tmp_path)}
+    assert load_settings(None, environ, {}).settings.mode == ""
+    (tmp_path / "config.yaml").write_text("mode: k8s")
+    assert load_settings(None, environ, {}).settings.mode == "k8s"
+
+
+def test_relative_program_is_resolved_against_its_file(load, tmp_path):
+    settings = load("git: {binary: bin/git}\nbackups: {restic: restic2}").settings
+    assert (settings.git.binary, settings.backups.restic) == (str(tmp_path / "bin/git"), "restic2")
 
 
 def test_only_data_directory_is_required(tmp_path):
@@ -278,8 +278,8 @@ def test_only_data_directory_is_required(tmp_path):
 
 
 def test_xdg_decides_the_data_directory(tmp_path):
-    assert load_settings(None, HOME, {}, cwd=tmp_path).settings.data_dir == Path("/home/ann/.local/share/iarnet")
-    loaded = load_settings(None, {"XDG_DATA_HOME": "/x"}, {}, cwd=tmp_path)
+    assert load_settings(None, HOME, {}).settings.data_dir == Path("/home/ann/.local/share/iarnet")
+    loaded = load_settings(None, {"XDG_DATA_HOME": "/x"}, {})
     assert loaded.settings.data_dir == Path("/x/iarnet")
 
 
@@ -330,20 +330,20 @@ def test_every_setting_is_documented():
 def test_temporal_api_key_requires_tls(tmp_path):
     flags = {"data_dir": str(tmp_path), "temporal.api_key_file": "/run/key"}
     with pytest.raises(InvalidConfig, match=r"requires tls\.enabled") as raised:
-        load_settings(None, {}, flags, cwd=tmp_path)
+        load_settings(None, {}, flags)
     assert "temporal" in raised.value.message
-    settings = load_settings(None, {}, flags | {"temporal.tls.enabled": True}, cwd=tmp_path).settings
+    settings = load_settings(None, {}, flags | {"temporal.tls.enabled": True}).settings
     assert str(settings.temporal.api_key_file) == "/run/key"
 
 
 @pytest.mark.parametrize("token", ["iarnet1.truncated", "without-its-prefix"])
 def test_malformed_join_token_is_masked(tmp_path, token):
     environ = {"HOME": str(tmp_path), "IARNET_NETWORK__JOIN_TOKEN": token}
-    settings = load_settings(None, environ, {}, cwd=tmp_path).settings
+    settings = load_settings(None, environ, {}).settings
     assert get_config_value(settings, "network.join_token") == "***"
     assert token not in repr(settings) + settings.model_dump_json()
 
 
 def test_empty_join_token_is_unset(tmp_path):
     environ = {"HOME": str(tmp_path), "IARNET_NETWORK__JOIN_TOKEN": ""}
-    assert load_settings(None, environ, {}, cwd=tmp_path).settings.network.join_token is None
+    assert load_settings(None, environ, {}).settings.network.join_token is None

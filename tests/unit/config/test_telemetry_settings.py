@@ -12,7 +12,7 @@ TRACED = {"IARNET_TELEMETRY__REQUEST_SAMPLE_RATE": "0.5", "OTEL_EXPORTER_OTLP_EN
 
 def test_standard_headers_are_parsed_and_masked(tmp_path: Path) -> None:
     environ = TRACED | {"HOME": str(tmp_path), "OTEL_EXPORTER_OTLP_HEADERS": "Authorization=Bearer%20hunter2, a=b=c"}
-    settings = load_settings(None, environ, {}, cwd=tmp_path).settings
+    settings = load_settings(None, environ, {}).settings
     assert settings.telemetry.parse_headers() == {"authorization": "Bearer hunter2", "a": "b=c"}
     assert settings.telemetry.traces_url == "http://localhost:4318/v1/traces"
     assert "hunter2" not in str(get_config_value(settings, "telemetry.headers"))
@@ -31,5 +31,5 @@ def test_standard_headers_are_parsed_and_masked(tmp_path: Path) -> None:
 )
 def test_unusable_request_tracing_is_rejected(tmp_path: Path, change: dict[str, str], message: str) -> None:
     with pytest.raises(InvalidConfig, match=message) as raised:
-        load_settings(None, TRACED | {"HOME": str(tmp_path)} | change, {}, cwd=tmp_path)
+        load_settings(None, TRACED | {"HOME": str(tmp_path)} | change, {})
     assert "hunter2" not in raised.value.message

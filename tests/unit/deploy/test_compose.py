@@ -85,7 +85,7 @@ def settings_of(service: str, home: Path) -> Settings:
     """Load a service's settings as its container would. Raises `InvalidConfig` for invalid ones."""
     environ = {key: str(value) for key, value in SERVICES[service]["environment"].items()}
     [role] = SERVICES[service]["command"]
-    return roles.apply_process_role(load_settings(None, {"HOME": str(home), **environ}, {}, cwd=home).settings, role)
+    return roles.apply_process_role(load_settings(None, {"HOME": str(home), **environ}, {}).settings, role)
 
 
 @pytest.mark.parametrize("service", ["api", "temporal-proxy", "worker", "runner"])

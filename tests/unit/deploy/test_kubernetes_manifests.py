@@ -40,7 +40,7 @@ def test_manifests_configure_a_valid_node(tmp_path: Path) -> None:
     (tmp_path / "config.yaml").write_text(MANIFESTS["ConfigMap"]["data"]["config.yaml"])
     [container] = MANIFESTS["Deployment"]["spec"]["template"]["spec"]["containers"]
     environ = {variable["name"]: variable.get("value", "192.0.2.1") for variable in container["env"]}
-    assert load_settings(None, environ, {}, cwd=tmp_path).settings.mode == "k8s"
+    assert load_settings(tmp_path / "config.yaml", environ, {}).settings.mode == "k8s"
 
 
 def test_chart_has_the_version_of_the_project() -> None:

@@ -62,7 +62,7 @@ def test_never_uses_the_kubeconfig_of_the_user(tmp_path: Path) -> None:
     kubeconfig.parent.mkdir()
     kubeconfig.write_text("clusters: []")
     environ = {"HOME": str(tmp_path), "KUBECONFIG": str(kubeconfig)}
-    settings = load_settings(None, environ, {}, cwd=tmp_path).settings
+    settings = load_settings(None, environ, {}).settings
     assert resolve_node_mode(settings, inspect_environment(settings, environ)).mode == "standalone"
 
 

@@ -43,7 +43,7 @@ def test_rejects_role_without_shared_servers(role: ProcessRole, tmp_path: Path) 
 def test_only_a_full_node_accepts_network_settings(role: ProcessRole, key: str, value: str, tmp_path: Path) -> None:
     flags = {"data_dir": str(tmp_path), "database_url": SHARED, "temporal.address": "temporal:7233", key: value}
     flags["temporal.allow_unauthenticated"] = "true"
-    configured = load_settings(None, {}, flags, cwd=tmp_path).settings
+    configured = load_settings(None, {}, flags).settings
     assert roles.apply_process_role(configured, "node") == configured
     with pytest.raises(InvalidConfig, match="has no effect") as raised:
         roles.apply_process_role(configured, role)
