@@ -17,7 +17,7 @@ from api.context import ApiContext
 from api.idempotency import declare_idempotency_keys
 from api.middleware.audit import AuditMiddleware
 from api.middleware.auth import AuthMiddleware
-from api.middleware.body_limit import BodyLimitMiddleware
+from api.middleware.body_limit import MAX_PUBLIC_BODY_BYTES, BodyLimitMiddleware
 from api.middleware.idempotency import IdempotencyMiddleware
 from api.middleware.request_log import RequestLogMiddleware
 from api.middleware.stream_revocation import StreamRevocationMiddleware
@@ -259,6 +259,7 @@ def create_app(context: ApiContext, authenticate: Authenticator | None = None) -
         return await current.identity.verifier.authenticate(token)
 
     routes = _list_routes()
+    public_limits = dict.fromkeys(list_public_paths(routes), MAX_PUBLIC_BODY_BYTES)
     app = FastAPI(
         openapi_url=None,
         redirect_slashes=False,
@@ -274,7 +275,7 @@ def create_app(context: ApiContext, authenticate: Authenticator | None = None) -
                 allowed_hosts=context.allowed_hosts,
             ),
             Middleware(StreamRevocationMiddleware),
-            Middleware(BodyLimitMiddleware, path_limits=task_files.BODY_LIMITS | push.BODY_LIMITS),
+            Middleware(BodyLimitMiddleware, path_limits=public_limits | task_files.BODY_LIMITS | push.BODY_LIMITS),
             Middleware(IdempotencyMiddleware, routes=routes),
         ],
     )

@@ -6,10 +6,12 @@ orders the startup. The shutdown is its reverse.
 
 import asyncio
 import signal
+import sys
 from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager, AsyncExitStack, asynccontextmanager
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
+from urllib.parse import urlsplit
 
 import structlog
 from temporalio.client import Interceptor, WorkflowExecution
@@ -20,6 +22,7 @@ from iarnet.monitoring.node_log import logging
 from iarnet.providers.base import Provider
 from iarnet.runtime import fault_injection
 from iarnet.runtime.address_file import publish_address
+from iarnet.runtime.connection_limits import raise_descriptor_limit
 from iarnet.runtime.local_health import NodeEventLoop
 from workers import pools
 from workers.adapters.local import open_local_adapters
@@ -27,6 +30,7 @@ from workers.adapters.node import NodeAdapters, open_node_adapters
 from workers.adapters.services import open_service_registry
 from workers.process import data_directory, node_mode, roles
 from workers.process.api_server import describe_console_link, format_docs_url, run_api_server
+from workers.process.exposure import EXPOSURE_HINT, describe_exposure
 from workers.process.grpc_server import GrpcServers, LateApiContext, run_in_background
 from workers.process.node_mode import NodeEnvironment
 from workers.process.roles import ProcessRole
@@ -88,6 +92,7 @@ def main(loaded: LoadedSettings, environ: Mapping[str, str], role: ProcessRole =
     environment = replace(node_mode.inspect_environment(loaded.settings, environ), config_files=loaded.config_files)
     settings = roles.apply_process_role(node_mode.resolve_node_mode(loaded.settings, environment), role)
     fault_injection.enable_fault_injection(environ.get("IARNET_FAULTS", ""))
+    raise_descriptor_limit()
     with data_directory.lock_data_directory(settings.data_dir), asyncio.Runner(loop_factory=NodeEventLoop) as runner:
         runner.run(_run_until_signal(settings, role, environment))
 
@@ -148,11 +153,14 @@ async def _run_until_signal(settings: Settings, role: ProcessRole, environment: 
     async with run_node(settings, role, environment=environment) as node:
         if node.url:
             print(f"IARNet is up.  Web console:  {describe_console_link(node.url, node.token)}")
+            print(f"               Listening on: {settings.api_address._replace(port=urlsplit(node.url).port or 0)}")
             print(f"               API and docs: {format_docs_url(node.url, node.token)}", flush=True)
         else:
             print(f"IARNet is up.  Running as worker node {settings.node_name}.", flush=True)
         if node.url and settings.temporal.has_ui:
             print("               Temporal:     `iarnet temporal ui` opens its web UI", flush=True)
+        if node.url and (exposure := describe_exposure(settings)):
+            print(f"warning: {exposure} {EXPOSURE_HINT}", file=sys.stderr, flush=True)
         await stop_requested.wait()
 
 
@@ -226,6 +234,6 @@ async def _start_api(stack: AsyncExitStack, node: NodeAdapters, api: LateApiCont
     await node.supervisor.wait_for_host_providers()
     registry = await stack.enter_async_context(open_service_registry(settings, node.store, node.runner, node.clock))
     api.context = create_api_context(node, registry)
-    url = await stack.enter_async_context(run_api_server(settings, api.context))
+    url = await stack.enter_async_context(run_api_server(settings, api.context, node.role))
     stack.enter_context(publish_address(settings.address_file, url))
     return url

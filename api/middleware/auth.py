@@ -23,6 +23,7 @@ from starlette.types import ASGIApp, Message, Receive, Scope, Send
 from api.access import Authenticator, compare_tokens
 from api.errors import problem_response
 from api.middleware.audit import admit_request
+from api.middleware.connection_limits import mark_authenticated
 from api.middleware.login_page import login_page_response
 from iarnet.errors import Forbidden, IarnetError, TooManyRequests, Unauthorized
 from iarnet.models.access import ANONYMOUS, LOCAL_ADMINISTRATOR, Principal
@@ -60,6 +61,9 @@ class AuthMiddleware:
         outcome = admit_request(request, outcome)
         if isinstance(outcome, Principal):
             scope["user"] = outcome
+            # Deployed applications can read the documentation cookie.
+            if outcome is not ANONYMOUS and outcome is not _DOCS_READER:
+                mark_authenticated(scope)
             if SUBPROTOCOL in scope.get("subprotocols", ()):
                 send = _with_subprotocol(send)
             return await self.app(scope, receive, self._with_docs_cookie(request, send))

@@ -11,6 +11,8 @@ from api.errors import problem_response
 from iarnet.errors import IarnetError, PayloadTooLarge
 
 MAX_BODY_BYTES = 1024 * 1024
+MAX_PUBLIC_BODY_BYTES = 32 * 1024
+"""For routes that need no token. Parsed JSON can take many times its size."""
 
 
 @dataclass(frozen=True)

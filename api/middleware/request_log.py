@@ -7,6 +7,7 @@ from dataclasses import dataclass
 
 import structlog
 from starlette.datastructures import Headers, MutableHeaders
+from starlette.requests import ClientDisconnect
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from api.errors import log_internal_error, problem_response
@@ -48,6 +49,8 @@ class RequestLogMiddleware:
             try:
                 with _request_span(scope):
                     await self.app(scope, receive, send_with_headers)
+            except ClientDisconnect:
+                pass  # anyone can cause this, so it is not an incident
             except Exception as error:
                 internal = log_internal_error(error)
                 if status:

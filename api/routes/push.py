@@ -19,6 +19,7 @@ from iarnet.apps.push.signatures import (
     detect_host,
     format_webhook_secret,
     is_authentic,
+    may_be_authentic,
 )
 from iarnet.errors import Conflict, InvalidInput, NotFound
 from iarnet.models.app import App
@@ -163,10 +164,11 @@ async def receive_webhook(app: AppName, request: Request, context: ContextDep) -
     The host's signature takes the place of a token. The node then asks the application's own repository for the
     newest commit.
     """
-    body, host = await request.body(), detect_host(request.headers)
+    host = detect_host(request.headers)
     trigger = await context.store.pushes.find_trigger(app)
     secret = await context.secrets.get(webhook_secret_name(app)) if trigger and trigger.webhook else None
-    if not (host and secret and is_authentic(host, request.headers, body, secret)):
+    body = await _read_body(request) if host and secret and may_be_authentic(host, request.headers, secret) else None
+    if body is None or not (host and secret and is_authentic(host, request.headers, body, secret)):
         context.rate_limiter.admit_failed_authentication(get_request_audit(request).source)
         if host and secret:
             await _record_rejection(context, app, host, "The signature is missing or invalid.")
@@ -181,6 +183,17 @@ async def receive_webhook(app: AppName, request: Request, context: ContextDep) -
         delivery = delivery.model_copy(update={"status": "ignored", "message": message})
     stored = await context.store.pushes.add_delivery(delivery)
     return DeliveryReceipt(id=stored.id, status=stored.status, is_duplicate=stored.duplicates > 0)
+
+
+async def _read_body(request: Request) -> bytes:
+    """Read into one buffer. `Request.body` keeps an object for each chunk, which may be a single byte."""
+    body = bytearray()
+    try:
+        async for chunk in request.stream():
+            body += chunk
+        return bytes(body)
+    finally:
+        body.clear()  # a traceback may keep this frame until the next garbage collection
 
 
 async def _record_rejection(context: ApiContext, app: str, host: GitHost, message: str) -> None:

@@ -3,12 +3,12 @@
 import inspect
 from dataclasses import dataclass
 from typing import Any
-from urllib.parse import unquote
 
 import grpc
 
 from api.audit import UNRECORDED_ACTIONS, RequestAudit
 from api.rate_limits import RateLimiter
+from api.rpc.listener import mark_call_authenticated, read_source_address
 from api.rpc.project_calls import attach_audit
 from iarnet.access.audit.log import AuditLog
 from iarnet.errors import IarnetError, TooManyRequests, Unauthorized
@@ -60,6 +60,7 @@ class RpcAuditor:
         kind = next(kind for kind in _HANDLER_TYPES if getattr(handler, kind))
 
         async def respond(request: Any, context: grpc.aio.ServicerContext) -> Any:
+            mark_call_authenticated(context)
             audit = self._create_audit(call, context)
             try:
                 self.limiter.admit_request(call.principal, audit.source)
@@ -86,12 +87,6 @@ class RpcAuditor:
         if call.permission and call.principal is not ANONYMOUS:
             audit.describe(*call.permission)
         return audit
-
-
-def read_source_address(context: grpc.aio.ServicerContext) -> str:
-    """Return the IP address of a call's client."""
-    # The peer has the form `ipv4:192.0.2.7:50000` or `ipv6:%5B::1%5D:50000`.
-    return unquote(context.peer()).partition(":")[2].rpartition(":")[0].strip("[]")
 
 
 async def _run_handler(result: Any, context: grpc.aio.ServicerContext) -> Any:

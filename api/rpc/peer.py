@@ -2,12 +2,12 @@
 
 from collections.abc import Awaitable, Callable, Sequence
 from typing import Any, Protocol
-from urllib.parse import unquote
 
 import grpc
 from google.protobuf.message import Message
 
 from api.errors import to_iarnet_error
+from api.rpc.listener import read_source_address
 from api.rpc.peer_calls import CallDispatcher
 from iarnet.errors import Unauthorized
 from iarnet.models.network import NodeInfo
@@ -81,13 +81,13 @@ class PeerServicer:
 
     async def _exchange_peers(self, request: ExchangeRequest, context: grpc.aio.ServicerContext) -> ExchangeResponse:
         return ExchangeResponse(
-            known_peers=self._responder.answer_peers(request.known_peers, _get_caller_host(context))
+            known_peers=self._responder.answer_peers(request.known_peers, read_source_address(context))
         )
 
     async def _exchange_providers(
         self, request: ProviderExchangeRequest, context: grpc.aio.ServicerContext
     ) -> ProviderExchangeResponse:
-        host = _get_caller_host(context)
+        host = read_source_address(context)
         caller = decode_node(request, describe_anonymous_node(host))
         return encode_node(self._responder.answer_providers(caller, host), ProviderExchangeResponse)
 
@@ -114,8 +114,3 @@ class PeerServicer:
 def _accepts_gzip(context: grpc.aio.ServicerContext) -> bool:
     """Return whether the caller is a node. gRPC hides `grpc-accept-encoding`, and Go clients lack gzip by default."""
     return str(dict(context.invocation_metadata()).get("user-agent", "")).startswith(USER_AGENT)
-
-
-def _get_caller_host(context: grpc.aio.ServicerContext) -> str:
-    """Return the IP address in gRPC's `ipv4:HOST:PORT` or `ipv6:%5BHOST%5D:PORT`."""
-    return unquote(context.peer()).partition(":")[2].rpartition(":")[0].strip("[]")

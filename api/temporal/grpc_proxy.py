@@ -16,7 +16,7 @@ from temporalio.service import RPCError
 
 from api.context import ApiContext
 from api.errors import to_iarnet_error
-from api.rpc.audit import read_source_address
+from api.rpc.listener import mark_call_authenticated, read_source_address
 from api.temporal.calls import TemporalCall, admit_call, audit_call, authenticate_caller
 from iarnet.errors import Forbidden, ResetRefused, Unauthorized
 from iarnet.network.transport.server_limits import create_connection_limits
@@ -25,11 +25,12 @@ from iarnet.network.transport.status import abort_with_error
 _KEY_HINT = "Run `iarnet temporal setup`."
 # Temporal ends a long poll before the deadline, and refuses one that has none.
 _MAX_TIMEOUT_S = 70.0
+_OPTIONS = (("grpc.so_reuseport", 0), ("grpc.max_concurrent_streams", 100), ("grpc.max_connection_idle_ms", 300_000))
 
 
 def create_grpc_proxy(context: ApiContext) -> grpc.aio.Server:
     """Create the server. The caller binds a port and starts it."""
-    server = grpc.aio.server(options=(("grpc.so_reuseport", 0), *create_connection_limits()))
+    server = grpc.aio.server(options=(*_OPTIONS, *create_connection_limits()))
     for module, client in (
         (workflow_service, context.temporal.workflow_service),
         (operator_service, context.temporal.operator_service),
@@ -56,6 +57,7 @@ async def _forward_call(
     try:
         async with audit_call(context, read_source_address(call)) as audit:
             await authenticate_caller(context, audit, key, hint=_KEY_HINT)
+            mark_call_authenticated(call)
             request = GetMessageClass(method.input_type).FromString(await call.read())
             await admit_call(context, audit, _identify_call(method.name, request))
             timeout = timedelta(seconds=min(call.time_remaining() or _MAX_TIMEOUT_S, _MAX_TIMEOUT_S))

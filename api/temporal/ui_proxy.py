@@ -21,6 +21,7 @@ from api.audit import RequestAudit
 from api.context import ApiContext
 from api.errors import to_iarnet_error
 from api.middleware.auth import check_host, check_origin
+from api.middleware.connection_limits import mark_authenticated
 from api.temporal.calls import TemporalCall, admit_call, audit_call, authenticate_caller
 from iarnet.errors import IarnetError, InvalidInput, PrerequisiteMissing
 
@@ -98,6 +99,7 @@ class TemporalUiProxy:
             return await self._sign_in(request, audit)
         key = _read_password(request)
         await authenticate_caller(self._context, audit, key, hint=_KEY_HINT)
+        mark_authenticated(request.scope)
         if request.scope["path"] in ("/", "/login"):
             return RedirectResponse(f"/namespaces/{self._context.namespace}/workflows")
         headers = {name: request.headers[name] for name in _REQUEST_HEADERS if name in request.headers}

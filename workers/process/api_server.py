@@ -5,21 +5,25 @@ import contextlib
 import errno
 import socket
 import sys
-from collections.abc import AsyncIterator, Iterator
+from collections.abc import AsyncIterator, Iterator, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, cast
 
 import structlog
 import uvicorn
-from starlette.types import Receive, Scope, Send
+from starlette.types import ASGIApp, Receive, Scope, Send
 
 from api.context import ApiContext
+from api.middleware.connection_limits import ConnectionLimitMiddleware
 from iarnet.config.sections import SocketAddress
 from iarnet.config.settings import Settings
 from iarnet.errors import PortTaken
+from iarnet.runtime.connection_limits import ConnectionLimiter, ConnectionLimits
 from iarnet.runtime.console_link import format_sign_in_link
+from workers.process.exposure import publish_exposure
 from workers.process.grpc_server import read_key_pair
+from workers.process.roles import ProcessRole
 
 if TYPE_CHECKING:
     from fastapi import FastAPI
@@ -28,6 +32,8 @@ if TYPE_CHECKING:
 
 log = structlog.get_logger()
 
+# asyncio allocates this for each TLS connection, before the handshake.
+_TLS_BUFFER_BYTES = 256 * 1024
 _LOCALHOST_ADDRESSES = ("0.0.0.0", "::", "127.0.0.1", "::1")
 _OTHER_LOOPBACK = {"0.0.0.0": "::1", "127.0.0.1": "::1", "localhost": "::1", "::1": "127.0.0.1"}
 
@@ -41,7 +47,7 @@ class _Server(uvicorn.Server):
 
 
 @asynccontextmanager
-async def run_api_server(settings: Settings, services: ApiContext) -> AsyncIterator[str]:
+async def run_api_server(settings: Settings, services: ApiContext, role: ProcessRole) -> AsyncIterator[str]:
     """Serve the API for the duration of the block, and yield its base URL.
 
     Raises:
@@ -57,9 +63,20 @@ async def run_api_server(settings: Settings, services: ApiContext) -> AsyncItera
         }
         temporal = settings.temporal.model_copy(update=ports)
         services = replace(services, temporal_settings=temporal, has_tls=settings.tls.enabled)
+        address = settings.api_address._replace(port=listener.getsockname()[1])
+        bound = settings.model_copy(update={"listen_addr": str(address), "temporal": temporal})
+        stack.enter_context(publish_exposure(bound, can_be_member=role == "node"))
         app, ui_proxy = await asyncio.to_thread(_create_apps, services)
         await stack.enter_async_context(_serve_grpc_proxy(settings, services, grpc_listener))
-        yield await stack.enter_async_context(_serve_http(settings, (listener, app), (ui_listener, ui_proxy)))
+
+        async def route_by_port(scope: Scope, receive: Receive, send: Send) -> None:
+            await (app if scope["server"][1] == address.port else ui_proxy)(scope, receive, send)
+
+        listeners = [listener, ui_listener] if ui_listener else [listener]
+        await stack.enter_async_context(serve_http(settings, route_by_port, listeners))
+        stack.push_async_callback(ui_proxy.aclose)
+        local = address._replace(host="localhost") if address.host in _LOCALHOST_ADDRESSES else address
+        yield f"{'https' if settings.tls.enabled else 'http'}://{local}"
 
 
 @contextlib.contextmanager
@@ -84,10 +101,10 @@ def reserve_other_loopback(address: SocketAddress) -> Iterator[None]:
 
 
 @contextlib.contextmanager
-def _listen(address: SocketAddress, *, is_dual_stack: bool = False) -> Iterator[socket.socket]:
+def _listen(address: SocketAddress) -> Iterator[socket.socket]:
     with _bind_socket(address) as listener:
         bound = address._replace(port=listener.getsockname()[1])
-        with contextlib.nullcontext() if is_dual_stack else reserve_other_loopback(bound):
+        with reserve_other_loopback(bound):
             yield listener
 
 
@@ -96,11 +113,9 @@ def _listen_for_temporal(stack: contextlib.AsyncExitStack, settings: Settings, k
     host, configured = settings.api_address.host, getattr(settings.temporal, key)
     record = settings.data_dir / f"temporal_{key}"
     previous = int(record.read_text() or 0) if record.exists() else 0
-    # Given the IPv4 wildcard, gRPC binds the IPv6 one too.
-    is_dual_stack = key == "port" and host == "0.0.0.0"
     for candidate in (*filter(None, (configured, previous)), 0, 0):
         with contextlib.suppress(PortTaken):
-            listener = stack.enter_context(_listen(SocketAddress(host, candidate), is_dual_stack=is_dual_stack))
+            listener = stack.enter_context(_listen(SocketAddress(host, candidate)))
             port = listener.getsockname()[1]
             if configured not in (0, port):
                 log.warning("port in use; using another", setting=f"temporal.{key}", port=port)
@@ -109,48 +124,36 @@ def _listen_for_temporal(stack: contextlib.AsyncExitStack, settings: Settings, k
     raise PortTaken(f"No port is free on {host}.", where=f"temporal.{key}", hint="Set it to a free port.")
 
 
-@asynccontextmanager
-async def _serve_grpc_proxy(
-    settings: Settings, services: ApiContext, placeholder: socket.socket
-) -> AsyncIterator[None]:
-    import grpc
-
+def _serve_grpc_proxy(
+    settings: Settings, services: ApiContext, listener: socket.socket
+) -> contextlib.AbstractAsyncContextManager[None]:
+    from api.rpc.listener import serve_grpc
     from api.temporal.grpc_proxy import create_grpc_proxy
 
-    server, key_pair = create_grpc_proxy(services), read_key_pair(settings.tls)
-    address = str(SocketAddress(*placeholder.getsockname()[:2]))
-    # gRPC cannot take over a socket.
-    placeholder.close()
-    if key_pair:
-        server.add_secure_port(address, grpc.ssl_server_credentials([key_pair]))
-    else:
-        server.add_insecure_port(address)
-    await server.start()
-    try:
-        yield
-    finally:
-        await server.stop(None)
+    return serve_grpc(create_grpc_proxy(services), listener, read_key_pair(settings.tls), grace_s=None)
 
 
 @asynccontextmanager
-async def _serve_http(
-    settings: Settings, api: tuple[socket.socket, "FastAPI"], ui: tuple[socket.socket | None, "TemporalUiProxy"]
-) -> AsyncIterator[str]:
-    (listener, app), (ui_listener, ui_proxy) = api, ui
-    api_port = listener.getsockname()[1]
-
-    async def route_by_port(scope: Scope, receive: Receive, send: Send) -> None:
-        await (app if scope["server"][1] == api_port else ui_proxy)(scope, receive, send)
-
+async def serve_http(
+    settings: Settings,
+    app: ASGIApp,
+    listeners: Sequence[socket.socket],
+    limits: ConnectionLimits = ConnectionLimits(),
+) -> AsyncIterator[None]:
+    """Take over listening sockets, and serve an application on them for the duration of the block."""
     tls = settings.tls
+    limiter = ConnectionLimiter(replace(limits, buffer_bytes=_TLS_BUFFER_BYTES) if tls.enabled else limits)
     config = uvicorn.Config(
-        route_by_port,
+        ConnectionLimitMiddleware(app, limiter, settings.trusted_proxies),
         log_config=None,
         access_log=False,
         lifespan="off",
         # By default, Uvicorn lets every process on this host choose its source address.
-        proxy_headers=bool(settings.trusted_proxies),
-        forwarded_allow_ips=list(settings.trusted_proxies),
+        proxy_headers=False,
+        # Uvicorn prefers httptools if it is installed, which does not limit the size of headers.
+        http="h11",
+        # Frames are inflated before the handshake is authenticated, to a thousand times their size.
+        ws_per_message_deflate=False,
         ws=cast("type[asyncio.Protocol]", _create_websocket_protocol),
         timeout_graceful_shutdown=2,
         ssl_ciphers="ECDHE+AESGCM:ECDHE+CHACHA20",
@@ -158,13 +161,11 @@ async def _serve_http(
         ssl_keyfile=str(tls.key_file) if tls.enabled else None,
     )
     server = _Server(config)
-    task = asyncio.create_task(server.serve(sockets=[listener, ui_listener] if ui_listener else [listener]))
-    host = "localhost" if settings.api_address.host in _LOCALHOST_ADDRESSES else settings.api_address.host
+    task = asyncio.create_task(server.serve(sockets=[limiter.wrap_listener(each) for each in listeners]))
     try:
-        yield f"{'https' if tls.enabled else 'http'}://{host}:{api_port}"
+        yield
     finally:
         server.should_exit = True
-        await ui_proxy.aclose()
         await task
 
 

@@ -10,9 +10,10 @@ The API's services are `CodeAnalysisService` and those that act in projects.
 """
 
 import asyncio
+import socket
 from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Mapping
-from contextlib import asynccontextmanager
-from typing import TYPE_CHECKING
+from contextlib import AsyncExitStack, asynccontextmanager
+from typing import TYPE_CHECKING, TypeVar
 
 import structlog
 
@@ -29,6 +30,7 @@ from workers.adapters.analysis import run_builtin_analysis
 if TYPE_CHECKING:
     import grpc
 
+_T = TypeVar("_T")
 RpcHandlers = Mapping[str, "grpc.RpcMethodHandler"]
 RequestGuards = tuple[AuditLog, RateLimiter]
 OnBind = Callable[[SocketAddress | None], None]
@@ -100,9 +102,20 @@ class GrpcServers:
         if self._settings.analysis_address is None:
             hint = "Set grpc.analysis_listen_addr to offer it on another address."
             log.info("CodeAnalysisService is not served: the peer port accepts only members", hint=hint)
-        async with _listen(server, address, "peer_listen_addr", credentials, on_bind) as bound:
+
+        async def add_port() -> int:
+            # Test the bind first: gRPC reports bind failures directly to stderr, bypassing the log.
+            (await asyncio.get_running_loop().create_server(asyncio.Protocol, *address, start_serving=False)).close()
+            return int(server.add_secure_port(str(address), credentials))
+
+        bound = address._replace(port=await _retry_bind(add_port, address, "peer_listen_addr", on_bind))
+        try:
+            await server.start()
+            on_bind(bound)
             log.info("peer service listening", address=str(bound), security="mTLS")
             await asyncio.Event().wait()
+        finally:
+            await server.stop(_STOP_GRACE_S)
 
     async def _serve_tokens(
         self, address: SocketAddress, key: str, peer_methods: RpcHandlers, on_bind: OnBind, *, with_analysis: bool
@@ -111,12 +124,18 @@ class GrpcServers:
         create_server = await asyncio.to_thread(
             self._import_server_factory, peer_methods, with_analysis=with_analysis
         )
-        import grpc
+        from api.rpc.listener import serve_grpc
 
-        credentials = grpc.ssl_server_credentials([self._key_pair]) if self._key_pair else None
-        async with _listen(await create_server(), address, key, credentials, on_bind) as bound:
-            local = str(bound._replace(host="localhost") if bound.host in ("0.0.0.0", "::") else bound)
-            log.info("gRPC server listening", address=local)
+        async with AsyncExitStack() as stack:
+            listener = stack.enter_context(await _retry_bind(lambda: _open_listener(address), address, key, on_bind))
+            host, port = listener.getsockname()[:2]
+            bound = address._replace(port=port)
+            server = await create_server()
+            await stack.enter_async_context(serve_grpc(server, listener, self._key_pair, grace_s=_STOP_GRACE_S))
+            on_bind(bound)
+            # A name may have further addresses, at which another user could listen.
+            local = str(bound._replace(host="localhost" if host in ("0.0.0.0", "::") else host))
+            log.info("gRPC server listening", address=str(bound))
             try:
                 if with_analysis:
                     self._settings.grpc_address_file.write_text(local)
@@ -152,39 +171,20 @@ async def run_in_background(work: Coroutine[None, None, None], name: str) -> Asy
         await asyncio.wait([task])
 
 
-@asynccontextmanager
-async def _listen(
-    server: "grpc.aio.Server",
-    address: SocketAddress,
-    key: str,
-    credentials: "grpc.ServerCredentials | None",
-    on_bind: OnBind,
-) -> AsyncIterator[SocketAddress]:
-    bound = address._replace(port=await _bind(server, address, key, credentials, on_bind))
-    try:
-        await server.start()
-        on_bind(bound)
-        yield bound
-    finally:
-        await server.stop(_STOP_GRACE_S)
+async def _open_listener(address: SocketAddress) -> socket.socket:
+    # Like gRPC's own listener, a wildcard covers both IP versions.
+    if address.host in ("0.0.0.0", "::") and socket.has_dualstack_ipv6():
+        return socket.create_server(("::", address.port), family=socket.AF_INET6, dualstack_ipv6=True)
+    family, *_, resolved = min(await asyncio.get_running_loop().getaddrinfo(*address, type=socket.SOCK_STREAM))
+    return socket.create_server(resolved, family=family)
 
 
-async def _bind(
-    server: "grpc.aio.Server",
-    address: SocketAddress,
-    key: str,
-    credentials: "grpc.ServerCredentials | None",
-    on_bind: OnBind,
-) -> int:
-    """Bind the server, retrying until the address is free, and return the port."""
+async def _retry_bind(bind: Callable[[], Awaitable[_T]], address: SocketAddress, key: str, on_bind: OnBind) -> _T:
+    """Call `bind` until the address is free, and return its result."""
     warned = False
     while True:
         try:
-            # Test the bind first: gRPC reports bind failures directly to stderr, bypassing the log.
-            (await asyncio.get_running_loop().create_server(asyncio.Protocol, *address, start_serving=False)).close()
-            if credentials is None:
-                return int(server.add_insecure_port(str(address)))
-            return int(server.add_secure_port(str(address), credentials))
+            return await bind()
         except (OSError, RuntimeError) as error:
             if not warned:
                 hint = f"Set {key} to another address. Binding is retried until it succeeds."

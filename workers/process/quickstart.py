@@ -16,10 +16,12 @@ from typing import Any
 import httpx
 import psutil
 
+from iarnet.config.settings import Settings
 from iarnet.errors import InvalidConfig
 from iarnet.runtime.address_file import read_live_address
 from workers.process.api_server import describe_console_link, format_docs_url
 from workers.process.data_directory import require_data_format
+from workers.process.exposure import EXPOSURE_HINT, describe_exposure
 
 CHECKOUT_DIR = Path(__file__).resolve().parents[2]
 STATE_DIR = CHECKOUT_DIR / ".iarnet"
@@ -181,6 +183,8 @@ class Quickstart:
         if self._api_get("node")["temporal_ui"]:
             print(f"  {'Temporal web UI:'.ljust(22)}{self.cli_command} temporal ui")
         print(f"  {'Command line:'.ljust(22)}{self.cli_command} --help")
+        if exposure := describe_exposure(Settings(data_dir=self._data)):
+            print(f"warning: {exposure} {EXPOSURE_HINT}", file=sys.stderr)
         print(f"Finished in {seconds:.0f} s, including node startup. Run `make down` to stop.", flush=True)
 
     def _api_get(self, path: str) -> Any:
@@ -202,6 +206,9 @@ class Quickstart:
         inherited = {
             key: value for key, value in os.environ.items() if key not in ("IARNET_CONTEXT", "IARNET_PROJECT")
         }
+        # The checkout is the program itself, so its file is trusted. The node has no terminal on which to ask.
+        if (config := CHECKOUT_DIR / "config.yaml").is_file():
+            inherited.setdefault("IARNET_CONFIG", str(config))
         return {**inherited, **self._settings, **overrides}
 
     def _read_address(self) -> str:

@@ -33,6 +33,13 @@ def detect_host(headers: Mapping[str, str]) -> GitHost | None:
     return next((host for host, name in EVENT_HEADERS.items() if name in headers), None)
 
 
+def may_be_authentic(host: GitHost, headers: Mapping[str, str], secret: str) -> bool:
+    """Return whether a request's body is worth reading: it is signed, or comes with the secret itself."""
+    if host != "gitlab":
+        return bool(headers.get(_SIGNATURE_HEADERS[host][0]))
+    return "webhook-signature" in headers or _is_equal(headers.get("x-gitlab-token", ""), secret)
+
+
 def is_authentic(host: GitHost, headers: Mapping[str, str], body: bytes, secret: str) -> bool:
     """Return whether a request proves that its sender knows the secret.
 

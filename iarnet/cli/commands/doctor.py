@@ -1,13 +1,17 @@
 """The `doctor` command."""
 
+from contextlib import suppress
+from urllib.parse import urlsplit
+
 import typer
 
 from iarnet.cli.doctor.result import DoctorCheckContext, DoctorCheckResult
 from iarnet.cli.exit_codes import EXIT_FAILED, EXIT_OK
 from iarnet.cli.output import colorize_status
 from iarnet.cli.session import IGNORED_CONFIG_NOTE, CliSession, get_session
-from iarnet.config.settings import LoadedSettings, load_settings
+from iarnet.config.settings import LoadedSettings, Settings, load_settings
 from iarnet.errors import InvalidConfig
+from iarnet.runtime.address_file import read_live_address
 
 
 def run_doctor(ctx: typer.Context) -> None:
@@ -20,8 +24,8 @@ def run_doctor(ctx: typer.Context) -> None:
 
     session = get_session(ctx)
     loaded, config_error = _load_config(session)
-    settings = loaded.settings
-    running = is_api_reachable(_base_url(loaded))
+    settings = _apply_running_port(loaded.settings)
+    running = is_api_reachable(_base_url(settings))
     machine = DoctorCheckContext(settings, session.environ, running, config_files=loaded.config_files)
     found = (
         [config_error]
@@ -56,10 +60,18 @@ def _describe_config_source(session: CliSession, loaded: LoadedSettings) -> str:
     return f"{source} ({IGNORED_CONFIG_NOTE})" if session.ignores_config_file else source
 
 
-def _base_url(loaded: LoadedSettings) -> str:
-    address = loaded.settings.api_address
+def _apply_running_port(settings: Settings) -> Settings:
+    """Use the API port of a running node, which may come from a flag or from its working directory."""
+    with suppress(OSError):
+        if port := urlsplit(read_live_address(settings.address_file)).port:
+            return settings.model_copy(update={"listen_addr": str(settings.api_address._replace(port=port))})
+    return settings
+
+
+def _base_url(settings: Settings) -> str:
+    address = settings.api_address
     local = address._replace(host="127.0.0.1") if address.host == "0.0.0.0" else address
-    return f"{'https' if loaded.settings.tls.enabled else 'http'}://{local}"
+    return f"{'https' if settings.tls.enabled else 'http'}://{local}"
 
 
 def _format_details(check: DoctorCheckResult) -> str:

@@ -33,6 +33,7 @@ from iarnet.errors import InvalidConfig, PrerequisiteMissing
 from iarnet.models.quantity import format_size
 from iarnet.models.resources import GIB, MIB
 from workers.process.data_directory import require_data_format
+from workers.process.exposure import EXPOSURE_HINT, describe_exposure
 
 MIN_GIT_VERSION = (2, 37)
 
@@ -244,19 +245,9 @@ async def _select_one(url: str) -> None:
 
 
 def _check_exposure(machine: DoctorCheckContext) -> DoctorCheckResult:
-    address = machine.settings.api_address
-    local = address.host in ("127.0.0.1", "::1", "localhost")
-    if local or machine.settings.tls.enabled:
-        return DoctorCheckResult(
-            name="exposure", state="ok", message=f"API listens on {address}" + (" (loopback only)" if local else "")
-        )
-    message = f"API listens on {address} without TLS; the token can be intercepted"
-    return DoctorCheckResult(
-        name="exposure",
-        state="warn",
-        message=message,
-        fix="Configure `tls`, or listen on loopback behind a TLS proxy.",
-    )
+    if exposure := describe_exposure(machine.settings):
+        return DoctorCheckResult(name="exposure", state="warn", message=exposure, fix=EXPOSURE_HINT)
+    return DoctorCheckResult(name="exposure", state="ok", message="the node's APIs use TLS or listen on loopback")
 
 
 def _check_tcp(name: str, address: Any, fix: str) -> DoctorCheckResult:

@@ -26,6 +26,7 @@ from iarnet.models.base import Value
 from iarnet.models.network import PROTOCOL_VERSION
 from iarnet.network.membership import protocol
 from iarnet.network.membership.issuer import Issuer
+from iarnet.runtime.rate_limit import get_address_key
 
 MAX_REQUEST_BYTES = 8192
 _REQUEST_HINT = "Use `iarnet network join` or `iarnet network renew`."
@@ -97,11 +98,12 @@ class JoinListener:
         loop = asyncio.get_running_loop()
         while True:
             try:
-                connection, (source, *_) = await loop.sock_accept(self._socket)
+                connection, (host, *_) = await loop.sock_accept(self._socket)
             except OSError as error:
                 log.warning("join listener cannot accept a connection", reason=str(error))
                 await asyncio.sleep(1)
                 continue
+            source = get_address_key(host)
             if self._admit(source, int(loop.time())):
                 task = asyncio.create_task(self._serve_connection(connection, source))
                 self._connections[task] = source

@@ -1,7 +1,7 @@
 """An SSH tunnel that forwards a remote engine's socket to a local one, using the system's `ssh` client."""
 
 import io
-import select
+import selectors
 import shlex
 import signal
 import subprocess
@@ -171,5 +171,8 @@ def _wait_for_echo(process: subprocess.Popen[bytes]) -> bool:
         process.stdin.write(b"up\n")
     except BrokenPipeError:
         return False
-    readable, _, _ = select.select([process.stdout], [], [], _OPEN_TIMEOUT_S)
+    # `select.select` fails for descriptors from 1,024.
+    with selectors.DefaultSelector() as selector:
+        selector.register(process.stdout, selectors.EVENT_READ)
+        readable = selector.select(_OPEN_TIMEOUT_S)
     return bool(readable) and process.stdout.read(3) == b"up\n"

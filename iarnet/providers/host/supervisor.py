@@ -215,7 +215,8 @@ class _Supervisor:
 
 def main() -> None:
     """Detach, run the program, and record its start and its exit."""
-    launch, control = json.load(sys.stdin), int(sys.argv[2])
+    # A duplicate has a low number. That in a busy node may be too high for `select`.
+    launch, control = json.load(sys.stdin), os.dup(int(sys.argv[2]))
     os.chdir(sys.argv[1])
     started, notifier = os.pipe()
     if os.fork():

@@ -24,6 +24,7 @@ CONNECT_TIMEOUT_S = 3.0
 _TYPE_PREFIX = "type.googleapis.com/envoy."
 _HEALTH_TIMEOUT_S = 3.0
 _UNHEALTHY_THRESHOLD = 2
+_MAX_DIRECT_CONNECTIONS = 8192
 _UNLIMITED = 1_000_000
 _KEEPALIVE_S = 1
 """Shorter than the keep-alive timeout of application servers: a request on a closing connection is lost."""
@@ -215,13 +216,19 @@ def _route_configuration(name: str, hosts: list[Json]) -> Json:
 
 
 def _direct_listener(paths: EnvoyPaths, listener: DirectListener) -> Json:
-    chain: Json = {"filters": [_connection_manager(paths, "direct")]}
+    limit = _typed(
+        "extensions.filters.network.connection_limit.v3.ConnectionLimit",
+        stat_prefix="direct",
+        max_connections=_MAX_DIRECT_CONNECTIONS,
+    )
+    chain: Json = {"filters": [{"name": "limit", "typed_config": limit}, _connection_manager(paths, "direct")]}
     if listener.tls_files:
         certificate, key = ({"filename": str(path)} for path in listener.tls_files)
         context = _typed(
             "extensions.transport_sockets.tls.v3.DownstreamTlsContext",
             common_tls_context={"tls_certificates": [{"certificate_chain": certificate, "private_key": key}]},
         )
+        chain["transport_socket_connect_timeout"] = "10s"
         chain["transport_socket"] = {"name": "tls", "typed_config": context}
     return _typed(
         "config.listener.v3.Listener",
@@ -246,6 +253,7 @@ def _connection_manager(paths: EnvoyPaths, name: str) -> Json:
         use_remote_address=True,
         skip_xff_append=name == "calls",
         request_headers_timeout="60s",
+        common_http_protocol_options={"idle_timeout": "300s"},
         # A route's timeout starts only at the end of the request, and may be longer than the default of 5 minutes.
         stream_idle_timeout="3600s",
         server_header_transformation="PASS_THROUGH",

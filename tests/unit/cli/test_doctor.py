@@ -15,6 +15,7 @@ from iarnet.cli.doctor.result import DoctorCheckContext
 from iarnet.config.settings import load_settings
 from tests.support.cli import app as program
 from tests.support.providers.process_harness import require_sandbox
+from workers.process.exposure import describe_exposure
 
 
 @pytest.fixture
@@ -159,6 +160,16 @@ def test_reports_loose_permissions_and_corrupt_database(run_doctor, tmp_path):
 
 def test_public_listener_without_tls_is_warning(run_doctor, free_port):
     assert run_doctor(listen_addr=f"0.0.0.0:{free_port}")["exposure"].state == "warn"
+
+
+@pytest.mark.parametrize("key", ["peer_listen_addr", "grpc.analysis_listen_addr", "service_gateway.listen_addr"])
+def test_every_public_listener_without_tls_is_named(tmp_path, key):
+    def describe(address, **flags):
+        return describe_exposure(load_settings(None, {}, {"data_dir": str(tmp_path), key: address, **flags}).settings)
+
+    assert "192.0.2.1:9000" in describe("192.0.2.1:9000")
+    assert not describe("127.0.0.2:9000")
+    assert not describe("192.0.2.1:9000", **{"tls.enabled": True, "tls.cert_file": "a", "tls.key_file": "b"})
 
 
 def test_healthy_engine_passes(run_doctor, engine):
