@@ -550,14 +550,14 @@ def _assign_batches(plan: Plan) -> Plan:
 
 
 def _check_name_conflicts(desired: Sequence[DesiredInstance], same_name: Sequence[Instance]) -> None:
-    """Reject instance names that another application uses, such as `shop`/`web-api` and `shop-web`/`api`."""
+    """Reject a name that another application's instance has, which is possible if it predates decision 0268."""
     holders = {(i.name, i.provider_id): i for i in same_name}
     for each in desired:
         holder = holders.get((each.spec.name, each.provider_id))
         if holder and holder.app != each.spec.app:
             raise AlreadyExists(
                 f"Instance name {each.spec.name} for {each.spec.component} of {each.spec.app} is "
-                f"already used by {holder.component} of {holder.app}.",
+                "already used by another application.",
                 where=each.spec.component,
                 component=each.spec.component,
                 hint="Rename the component, or import the application under another name.",

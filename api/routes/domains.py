@@ -1,6 +1,5 @@
 """Routes that manage applications' domains and their certificates."""
 
-from collections.abc import Iterable
 from functools import partial
 from typing import Annotated
 
@@ -10,7 +9,7 @@ from activities.certificates import ensure_certificate_watch
 from api.context import ApiContext
 from api.deps import ContextDep, WriteLockDep
 from api.errors import error_responses
-from api.permissions import AccessDep, require
+from api.permissions import AccessDep, PrincipalDep, require
 from api.routes.gateway_updates import (
     GATEWAY_WRITE_ERRORS,
     AppFilterQuery,
@@ -21,10 +20,10 @@ from api.routes.gateway_updates import (
 from api.schemas.requests import CreateDomainBody, DomainBody, NormalizedDomainName
 from api.validation.routes import load_components, resolve_route_port
 from api.views.domains import DomainView, DomainViewBuilder, check_certificate_options, check_domain_redirect
-from iarnet.errors import AlreadyExists, GatewayError, InvalidCertificate, InvalidComponent, InvalidInput
+from iarnet.errors import AlreadyExists, Forbidden, GatewayError, InvalidCertificate, InvalidComponent, InvalidInput
 from iarnet.models.base import Value
 from iarnet.models.domains import Certificate, Domain
-from iarnet.models.project import FOREIGN_APP, is_visible
+from iarnet.models.project import is_visible
 from iarnet.models.traffic import is_served_natively
 
 router = APIRouter(prefix="/api/v1/communication", tags=["communication"])
@@ -63,16 +62,20 @@ async def list_domains(context: ContextDep, apps: ListedAppsDep, app: AppFilterQ
     dependencies=[require("traffic.write", "domain")],
 )
 async def add_domain(
-    body: CreateDomainBody, context: ContextDep, access: AccessDep, write_lock: WriteLockDep
+    body: CreateDomainBody, context: ContextDep, access: AccessDep, principal: PrincipalDep, write_lock: WriteLockDep
 ) -> DomainView:
     """Serve a component under a domain.
 
     Unless a certificate is uploaded, one is issued asynchronously; `state` reports the progress.
+    A wildcard also needs the permission `node.add_wildcard_domains`.
     """
     await access.authorize("app", body.app)
     require_gateway(context)
-    taken = {d.host: d for d in await context.store.domains.list()}
-    await _check_not_foreign(context, body, taken.values())
+    if body.host.startswith("*.") and not principal.is_allowed("node.add_wildcard_domains"):
+        message = "A wildcard domain needs the permission node.add_wildcard_domains."
+        raise Forbidden(message, where="host", hint="Add each host separately, or ask an administrator of the node.")
+    # The store refuses the hosts of other applications, without naming those of other projects.
+    taken = {d.host: d for d in await context.store.domains.list(body.app)}
     if body.host in taken:
         hint = f"Remove it first with `iarnet domains rm {body.host}`."
         target = f"{taken[body.host].app}/{taken[body.host].component}"
@@ -116,15 +119,6 @@ async def remove_domain(host: DomainPathParam, context: ContextDep, write_lock: 
     undo = partial(_store_domain, context, domain, certificate, None)
     await apply_to_gateway(context, domain.app, partial(domains.delete, host), undo)
     await _signal_certificate_watch(context, domain)
-
-
-async def _check_not_foreign(context: ApiContext, body: CreateDomainBody, taken: Iterable[Domain]) -> None:
-    """Refuse a host that another project serves, also through a wildcard, because it would take that traffic."""
-    serving = {d.app for d in taken if d.serves(body.host)}
-    owners = await context.store.projects.find_projects("app", {body.app, *serving})
-    if body.app in owners and len(set(owners.values())) > 1:
-        message = f"Domain {body.host} already routes to {FOREIGN_APP}."
-        raise AlreadyExists(message, where=body.host, hint="Choose another domain.")
 
 
 async def _save_domain(

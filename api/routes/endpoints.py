@@ -35,6 +35,7 @@ from iarnet.errors import (
 from iarnet.models.base import PlainText, Value
 from iarnet.models.project import is_visible
 from iarnet.models.traffic import Endpoint, EndpointLoad
+from iarnet.planning.desired_state import join_component_name
 from iarnet.store.base import Store
 from iarnet.store.interfaces.traffic import TrafficRepository
 from iarnet.traffic.gateway.base import Gateway
@@ -172,7 +173,7 @@ async def _build_external_endpoints(store: Store, body: CreateEndpointBody) -> l
     return [
         Endpoint(
             **body.model_dump(include={"app", "component", "weight"}),
-            instance=f"{EXTERNAL_ENDPOINT_PREFIX}{body.app}-{body.component}-{digits}",
+            instance=f"{EXTERNAL_ENDPOINT_PREFIX}{join_component_name(body.app, body.component)}-{digits}",
             provider_id=provider_id,
             address=str(body.address),
         )

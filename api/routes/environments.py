@@ -210,9 +210,9 @@ async def create_preview(
     """
     environments, source = context.store.environments, PreviewSource(branch=body.branch)
     await _authorize_databases(request, app, (await environments.get_policy(app)).databases)
-    existing = await environments.find(source.derive_names(app)[1])
-    if existing and existing.base == app and existing.preview:
-        await _authorize_databases(request, app, existing.preview.databases)
+    for existing in await environments.list_environments(app):
+        if existing.preview and existing.is_preview_of(source):
+            await _authorize_databases(request, app, existing.preview.databases)
     head, now = await _resolve_branch(context, app, body.branch), context.clock()
     environment = await open_preview(context.store, app, source, head, now, actor=starter.actor, ttl_s=body.ttl_s)
     assert environment.preview is not None, "it was saved as a preview"

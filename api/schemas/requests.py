@@ -312,7 +312,7 @@ class DomainBody(Value):
 
 
 class CreateDomainBody(DomainBody):
-    """Domain to add. `*.example.org` matches every subdomain that is not a domain of its own."""
+    """Domain to add. `*.example.org` matches every direct subdomain that is not a domain of its own."""
 
     host: NormalizedDomainName = Field(examples=["shop.localhost"])
 

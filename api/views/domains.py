@@ -1,6 +1,6 @@
 """Read models and validation of domains."""
 
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Collection, Mapping
 from datetime import datetime, timedelta
 from typing import Literal
 
@@ -9,7 +9,7 @@ from pydantic import Field
 from api.schemas.requests import DomainBody
 from iarnet.errors import InvalidInput
 from iarnet.models.base import AppName, ComponentName, Timestamp, Value
-from iarnet.models.domains import Certificate, CertificateKind, Domain
+from iarnet.models.domains import Certificate, CertificateKind, Domain, derive_wildcard
 from iarnet.store.interfaces.traffic import DomainRepository
 
 _EXPIRY_WARNING = timedelta(days=14)
@@ -153,7 +153,7 @@ async def check_domain_redirect(domains: DomainRepository, host: str, to: str | 
     known = {d.host: d for d in await domains.list()}
     while next_ not in seen:
         seen.add(next_)
-        domain = known.get(next_) or _matching_wildcard(next_, known.values())
+        domain = known.get(next_) or known.get(derive_wildcard(next_))
         if domain is None or domain.redirect_to is None:
             break
         next_ = domain.redirect_to
@@ -163,14 +163,8 @@ async def check_domain_redirect(domains: DomainRepository, host: str, to: str | 
             where="redirect_to",
             hint="Redirect to the final domain.",
         )
-    if host.startswith("*.") and to.endswith(host[1:]) and to not in known:
+    if host == derive_wildcard(to) and to not in known:
         hint = f"Add {to} as a separate domain first."
         raise InvalidInput(
             f"{to} matches {host}, which would create a redirect loop.", where="redirect_to", hint=hint
         )
-
-
-def _matching_wildcard(host: str, domains: Iterable[Domain]) -> Domain | None:
-    """Return the most specific wildcard domain that matches `host`."""
-    found = [d for d in domains if d.host.startswith("*.") and host.endswith(d.host[1:])]
-    return max(found, key=lambda d: len(d.host), default=None)

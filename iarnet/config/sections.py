@@ -386,6 +386,12 @@ class GatewaySettings(Value):
     )
     acme: AcmeSettings = AcmeSettings()
 
+    @property
+    def reserved_ports(self) -> tuple[int, ...]:
+        """The configured TCP ports. The gateway opens them only when they are needed, so they may look free."""
+        ports = (self.http_port, self.https_port, self.tunnel_port, self.relay_port)
+        return tuple(filter(None, ports)) if self.enabled else ()
+
 
 class AnalyzerTlsSettings(Value):
     """TLS for the connection to an external analyzer."""

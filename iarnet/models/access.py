@@ -50,6 +50,7 @@ Action = Literal[
     "network.invite",
     "network.manage",
     "network.read",
+    "node.add_wildcard_domains",
     "node.attach_resources",
     "node.back_up",
     "node.impersonate",
@@ -120,6 +121,8 @@ administrators.
 `backup.create` also verifies backups. `backup.manage` deletes them and sets schedules. `backup.manage_targets`
 decides where a project's data is copied to, and reveals the keys. `node.store_backups` lets a target be a directory
 of the node, or have a private address.
+
+`node.add_wildcard_domains` adds a domain such as `*.example.org`, whose hosts no other project can then use.
 
 `node.back_up` schedules the node's own backup and reveals its key. That backup has every secret and the node's token.
 
@@ -205,6 +208,7 @@ ACTION_RULES: dict[Action, ActionRule] = {
     "network.invite": ActionRule("node", "administrator"),
     "network.manage": ActionRule("node", "administrator"),
     "network.read": ActionRule("node", "viewer"),
+    "node.add_wildcard_domains": ActionRule("node", "administrator"),
     "node.attach_resources": ActionRule("node", "administrator"),
     "node.back_up": ActionRule("node", "administrator"),
     "node.impersonate": ActionRule("node", "administrator"),

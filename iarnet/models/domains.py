@@ -26,9 +26,10 @@ class DomainSpec(Value):
     allow_http: bool = False
     redirect_to: DomainName | None = None
 
-    def serves(self, host: str) -> bool:
-        """Return whether it is this host, or a wildcard from which that host would take traffic."""
-        return self.host == host or (self.host[0] == "*" and host.endswith(self.host[1:]))
+    @property
+    def is_wildcard(self) -> bool:
+        """Whether the host starts with `*.`."""
+        return self.host.startswith("*.")
 
 
 class Domain(DomainSpec):
@@ -59,3 +60,8 @@ class AcmeChallenge(Value):
     host: DomainName
     token: str = Field(pattern=r"^[A-Za-z0-9_-]{1,256}$")
     answer: str = Field(pattern=r"^[A-Za-z0-9_.-]{1,512}$")
+
+
+def derive_wildcard(host: str) -> str:
+    """Return the only wildcard that matches a host, such as `*.example.org` for `shop.example.org`."""
+    return f"*.{host.partition('.')[2]}"

@@ -117,6 +117,10 @@ class Preview(Value):
         """Return whether the preview is to be deleted."""
         return self.is_deleting or self.expires_at <= now
 
+    def derive_fallback_name(self, name: str) -> str:
+        """Return its name in place of one that another project has taken. That project cannot predict it."""
+        return _append_digest(name, self.id)
+
 
 class PreviewOwner(Value):
     """The preview that has created a resource, by its application and its `Preview.id`."""
@@ -150,6 +154,10 @@ class Environment(Value):
     parent: AppName | None
     inherit_secrets: tuple[str, ...] = ()
     preview: Preview | None = None
+
+    def is_preview_of(self, source: PreviewSource) -> bool:
+        """Return whether it is its base application's preview of that branch or pull request."""
+        return self.preview is not None and self.name == source.derive_names(self.base)[0]
 
 
 def derive_environment_app(base: str, name: str) -> str:

@@ -31,7 +31,7 @@ class PortBinding(Value):
 class InstanceSpec(Value):
     """Everything that a provider needs to run one replica.
 
-    `name` is `iarnet-{app}-{component}-r{revision}-{replica}`. `aliases` are the instance's host names on the app's
+    `name` has the form `iarnet-shop-web-r{revision}-{replica}`. `aliases` are the instance's host names on the app's
     network. `gateway_hosts` maps the host names that it reaches through the gateway to their address index (see
     `ServedPort`). `network_size` is the peak number of concurrent instances of the app, including this one.
     `secret_versions` holds the version of each secret by name, so that a rotation changes the hash. `singleton` is

@@ -52,6 +52,7 @@ class SharingPolicy:
     abandon_after_s: float
     host_ports: range
     network_pool: str
+    gateway_ports: tuple[int, ...] = ()
     max_allocation_s: float = 3600.0
     max_priority: int = DEFAULT_MAX_PEER_PRIORITY
     builds: bool = False

@@ -55,9 +55,17 @@ def check_has_components(app: str, components: Sequence[Component]) -> None:
         raise NothingToRun(f"The overrides remove every component of {app}.", where=app, hint=hint)
 
 
+def join_component_name(app: str, component: str) -> str:
+    """Return `{app}-{component}`, followed by one hyphen for each hyphen in the component's name.
+
+    No name ends in a hyphen, so the result identifies both: `a-b-c` is `c` of `a-b`, and `a-b-c-` is `b-c` of `a`.
+    """
+    return f"{app}-{component}{'-' * component.count('-')}"
+
+
 def format_instance_name(app: str, component: str, revision: int, replica: int) -> str:
     """Return the name of the instance that a revision creates for a replica."""
-    return f"iarnet-{app}-{component}-r{revision}-{replica}"
+    return f"iarnet-{join_component_name(app, component)}-r{revision}-{replica}"
 
 
 def validate_component(app: str, component: Component) -> None:

@@ -21,7 +21,7 @@ class PublishPolicy:
         address: The host address that published ports bind to, unless a port asks for a narrower one.
         ports: The host ports that a preferred port must be among. None allows all.
         network_pool: The range of the application networks, in CIDR notation.
-        gateway_ports: The TCP ports on which the gateway serves the domains of all projects.
+        gateway_ports: The TCP ports that are reserved for the gateway.
     """
 
     address: str = ALL_INTERFACES

@@ -15,6 +15,7 @@ from iarnet.models.provider import ProviderState
 from iarnet.models.resources import Resources
 from iarnet.models.variables import SECRET_REFERENCE
 from iarnet.models.workflow_io import SelectProvidersRequest
+from iarnet.planning.desired_state import join_component_name
 
 
 def placement_demand(component: Component, architectures: tuple[str, ...] = ()) -> PlacementDemand:
@@ -91,7 +92,7 @@ def selection_leases(
     The leases expire at `until`. Replicas with GPUs get one each, because each needs its own choice of devices.
     """
     replicas = Counter(placement.get_provider_id(component.name, n) for n in range(component.replicas))
-    base = f"select-{request.app}-{component.name}-{request.n}"
+    base = f"select-{join_component_name(request.app, component.name)}-{request.n}"
     parts = [(f"{base}-{id}" if len(replicas) > 1 else base, id, count) for id, count in replicas.items()]
     if component.resources.gpu_millis:
         parts = [(f"{name}-{n}", id, 1) for name, id, count in parts for n in range(count)]

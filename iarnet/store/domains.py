@@ -1,14 +1,17 @@
 """SQL storage of domains, certificates and ACME challenges."""
 
 from collections.abc import Callable
+from functools import cache
 from typing import Any
 
+from publicsuffixlist import PublicSuffixList
 from sqlalchemy import Connection, select
 
-from iarnet.errors import AlreadyExists, NotFound
-from iarnet.models.domains import AcmeChallenge, Certificate, Domain
+from iarnet.errors import AlreadyExists, InvalidInput, NotFound
+from iarnet.models.domains import AcmeChallenge, Certificate, Domain, derive_wildcard
+from iarnet.models.project import FOREIGN_APP
 from iarnet.store import tables
-from iarnet.store.app_names import describe_holder
+from iarnet.store.app_names import describe_holder, find_app_project
 from iarnet.store.database import Database
 from iarnet.store.statements import delete_rows, select_rows, upsert_row
 from iarnet.store.traffic import increment_traffic_version
@@ -26,7 +29,7 @@ class SqlDomainRepository:
         self._database = database
 
     async def put(self, domain: Domain) -> None:
-        """Upsert a domain, unless another app owns the host."""
+        """Upsert a domain, unless another app owns the host, or it overlaps with a domain of another project."""
         await self._write(lambda connection: _put(connection, domain))
 
     async def get(self, host: str) -> Domain:
@@ -119,7 +122,36 @@ def _put(connection: Connection, domain: Domain) -> None:
             where=domain.host,
             hint=f"Choose another domain, or remove it from {holder} first.",
         )
+    if not holder:
+        _require_no_overlap(connection, domain)
     upsert_row(connection, tables.domains, {"host": domain.host}, {"app": domain.app, "domain": domain})
+
+
+def _require_no_overlap(connection: Connection, domain: Domain) -> None:
+    """Refuse a new domain that shares hosts with another project's, or that covers a public suffix."""
+    wildcard, host = derive_wildcard(domain.host), tables.domains.c.host
+    if domain.is_wildcard and _covers_public_suffix(wildcard):
+        message = f"{wildcard} would cover the domains of unrelated owners: {wildcard[2:]} is a public suffix."
+        raise InvalidInput(message, where="host", hint=f"Use your own domain, as in *.shop{wildcard[1:]}.")
+    query = _HOLDERS.add_columns(host).where(host.endswith(wildcard[1:]) if domain.is_wildcard else host == wildcard)
+    holders = {row.app for row in connection.execute(query) if derive_wildcard(row.host) == wildcard}
+    projects = {find_app_project(connection, app) for app in {domain.app, *holders}}
+    # A stored wildcard blocks nobody if the list has its suffix by now.
+    if len(projects) > 1 and not _covers_public_suffix(wildcard):
+        message = f"The domain {domain.host} overlaps with a domain of {FOREIGN_APP}."
+        hint = "Choose another domain, or ask an administrator of the node to remove the other one."
+        raise AlreadyExists(message, where=domain.host, hint=hint)
+
+
+def _covers_public_suffix(wildcard: str) -> bool:
+    """Check the list of https://publicsuffix.org. An unlisted top-level domain, such as `localhost`, counts too."""
+    suffixes = _load_public_suffixes()
+    return suffixes.is_public(wildcard[2:]) or suffixes.is_public(wildcard)
+
+
+@cache
+def _load_public_suffixes() -> PublicSuffixList:
+    return PublicSuffixList()
 
 
 def _not_found_error(host: str) -> NotFound:

@@ -15,7 +15,7 @@ from iarnet.models.environment import (
     derive_environment_app,
     preview_not_found_error,
 )
-from iarnet.store.app_names import claim_app_name
+from iarnet.store.app_names import claim_app_name, find_app_project
 from iarnet.store.apps import create_app, find_app, read_app, update_app
 from iarnet.store.base import Clock
 from iarnet.store.database import Database
@@ -100,9 +100,11 @@ class SqlEnvironmentRepository:
         def work(connection: Connection) -> tuple[Environment, bool]:
             base_app, policy = _read_base(connection, base), _read_policy(connection, base)
             expires_at = now + timedelta(seconds=ttl_s or policy.ttl_s)
-            environment = find_environment(connection, source.derive_names(base)[1])
-            is_new = not (environment and environment.base == base and environment.preview)
-            if environment is None or is_new:
+            environment = next(
+                (each for each in list_environments(connection, base) if each.is_preview_of(source)), None
+            )
+            is_new = environment is None
+            if environment is None:
                 environment = _insert_preview(connection, base_app, source, policy, expires_at=expires_at, now=now)
             preview = _require_renewable(environment)
             if preview.source != source:
@@ -191,20 +193,23 @@ def _insert_preview(
             hint=f"Delete one with `iarnet previews rm`, or run `iarnet previews configure {base.name} --limit N`.",
         )
     name, app = source.derive_names(base.name)
+    preview = Preview(
+        source=source,
+        domain=policy.domain,
+        certificate=policy.certificate,
+        expires_at=expires_at,
+        id=now.isoformat(),
+        databases=policy.databases,
+    )
+    if find_app_project(connection, app) not in (None, base.project):
+        app = preview.derive_fallback_name(app)
     environment = Environment(
         app=app,
         base=base.name,
         name=name,
         parent=policy.inherit_from or base.name,
         inherit_secrets=policy.inherit_secrets,
-        preview=Preview(
-            source=source,
-            domain=policy.domain,
-            certificate=policy.certificate,
-            expires_at=expires_at,
-            id=now.isoformat(),
-            databases=policy.databases,
-        ),
+        preview=preview,
     )
     _insert(connection, base, environment, source.branch, now)
     return environment

@@ -255,7 +255,7 @@ def _require_room_in_parent(connection: Connection, member: Lease, held: Lease |
 
 
 def _require_same_app(requested: dict[str, Lease], held: dict[str, Lease]) -> None:
-    """Reject name collisions: app `a` with component `b-c` and app `a-b` with `c` share instance names."""
+    """Reject a lease whose ID another application holds."""
     for id, lease in held.items():
         if lease.app != requested[id].app:
             holder = lease.app if lease.project == requested[id].project else FOREIGN_APP

@@ -17,7 +17,8 @@ class TaskPolicy:
 
     `placement` has the configured placement policy and the node's location. `max_peer_priority` is
     `sharing.max_priority`, and `max_app_log_bytes` is `logs.max_size`. `leaderless_s` is how long the work of a group
-    waits without word from a leader before it starts in this node's own order.
+    waits without word from a leader before it starts in this node's own order. No task or claim may publish one
+    of the `gateway_ports`.
     """
 
     node: str
@@ -32,6 +33,7 @@ class TaskPolicy:
     retention_s: float
     max_app_log_bytes: int = 0
     leaderless_s: float = 30.0
+    gateway_ports: tuple[int, ...] = ()
     max_peer_priority: int = DEFAULT_MAX_PEER_PRIORITY
     placement: PlacementContext = field(default_factory=PlacementContext)
 

@@ -8,8 +8,9 @@ from dataclasses import dataclass
 from datetime import timedelta
 from secrets import token_hex
 
-from iarnet.errors import InsufficientCapacity, InvalidInput, NotFound, ProviderUnavailable
+from iarnet.errors import InsufficientCapacity, InvalidInput, NotFound, PortTaken, ProviderUnavailable
 from iarnet.models.allocation import AllocationTerms
+from iarnet.models.claim_state import ClaimState
 from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.models.task import Task, TaskLogLine, TaskSpec, TaskSubmission
 from iarnet.models.workload import TASK_APP, TASK_EPOCH
@@ -59,6 +60,7 @@ class TaskService:
             DependencyCycle: The tasks depend on each other in a cycle.
             NotFound: A secret, an upload, a pool, a group or a dependency does not exist, or is another project's.
             InvalidInput: A name is used twice, or a secret is reserved.
+            PortTaken: A host port is reserved for the gateway.
             AlreadyExists: The key was used for a different submission.
         """
         rows = expand_submission(submission.tasks, key or token_hex(16), actor, self.clock(), project)
@@ -82,6 +84,7 @@ class TaskService:
             for spec in specs:
                 await self._require_secrets(spec, tasks[0].project)
                 self._require_gang_slots(spec)
+                self._require_no_gateway_port(spec, tasks[0].claim)
                 if spec.placement.pool:
                     await self.store.pools.get(spec.placement.pool)
                 if spec.placement.group:
@@ -175,6 +178,13 @@ class TaskService:
         if spec.gang and spec.count > (limit := self.policy.max_concurrent):
             message = f"The gang can never start: it has {spec.count} members, and tasks.max_concurrent is {limit}."
             raise InsufficientCapacity(message, where="count", hint="Use fewer members, or raise that setting.")
+
+    def _require_no_gateway_port(self, spec: TaskSpec, claim: ClaimState | None) -> None:
+        ports = [each.host_port for each in spec.ports]
+        ports += [each.host_port for each in claim.options.ports] if claim else []
+        if reserved := [port for port in ports if port in self.policy.gateway_ports]:
+            hint = "Choose another host port, or omit it to have one allocated."
+            raise PortTaken(f"Host port {reserved[0]} is reserved for the gateway.", where="ports", hint=hint)
 
     async def _require_secrets(self, spec: TaskSpec, project: str) -> None:
         registrations = await self.store.providers.list_registrations() if spec.secrets else ()

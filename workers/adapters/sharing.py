@@ -59,6 +59,7 @@ def create_sharing_policy(settings: Settings) -> SharingPolicy:
         abandon_after_s=sharing.abandon_after_s,
         max_allocation_s=sharing.max_allocation_s,
         host_ports=settings.docker.port_range,
+        gateway_ports=settings.gateway.reserved_ports,
         network_pool=settings.docker.network_pool,
         builds=sharing.builds,
         workloads=sharing.workloads,

@@ -40,7 +40,12 @@ def create_task_service(
     policy = create_task_policy(
         settings.tasks, node=settings.node_name, owner=owner, shares_store=settings.shares_store
     )
-    policy = replace(policy, placement=settings.placement_context, max_peer_priority=settings.sharing.max_priority)
+    policy = replace(
+        policy,
+        placement=settings.placement_context,
+        gateway_ports=settings.gateway.reserved_ports,
+        max_peer_priority=settings.sharing.max_priority,
+    )
     policy = replace(policy, max_app_log_bytes=settings.logs.max_bytes)
     dispatcher = TaskDispatcher(
         store,

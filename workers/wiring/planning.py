@@ -21,8 +21,9 @@ def wire_planning(node: NodeAdapters) -> Wiring:
     settings, store = node.settings, node.store
     docker = settings.docker
     allowed_ports = docker.port_range if docker.publish_ports else None
-    gateway_ports = (settings.gateway.http_port, settings.gateway.https_port) if settings.gateway.enabled else ()
-    policy = PublishPolicy(docker.publish_address, allowed_ports, docker.network_pool, gateway_ports)
+    policy = PublishPolicy(
+        docker.publish_address, allowed_ports, docker.network_pool, settings.gateway.reserved_ports
+    )
     planning = PlanningActivities(
         store,
         node.providers,

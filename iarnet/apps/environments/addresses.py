@@ -23,22 +23,23 @@ def without_fixed_host_ports(component: Component, overrides: AppOverrides) -> C
 
 
 def plan_preview_domains(
-    app: str, preview: Preview, components: Sequence[Component], public: Collection[str]
+    app: str, preview: Preview, components: Sequence[Component], public: Collection[str], *, label: str = ""
 ) -> list[Domain]:
     """Return a domain for each component that serves HTTP to the outside.
 
     Those are the components with a published port that is not limited to one address of the host, and the `public`
     ones, which have a domain in the base application. The first front end gets `APP.DOMAIN`, and each of the others
-    `COMPONENT.APP.DOMAIN`.
+    `COMPONENT.APP.DOMAIN`. A `label` takes the place of `APP`.
     """
     routable = sorted(
         (c for c in components if c.kind in _ROUTABLE_KINDS), key=lambda c: c.kind not in _FRONT_END_KINDS
     )
     domains: list[Domain] = []
+    parent = f"{label or app}.{preview.domain}"
     for component in routable:
         ports = [p for p in component.ports if p.protocol in HTTP_PROTOCOLS]
         if ports := [p for p in ports if _is_public(p)] or (ports if component.name in public else []):
-            host = f"{component.name}.{app}.{preview.domain}" if domains else f"{app}.{preview.domain}"
+            host = f"{component.name}.{parent}" if domains else parent
             target = {"app": app, "component": component.name, "port": ports[0].port}
             domains.append(Domain.model_validate({"host": host, "certificate": preview.certificate, **target}))
     return domains

@@ -3,11 +3,10 @@
 from collections.abc import Awaitable, Callable
 
 from iarnet.apps.environments.addresses import plan_preview_domains
-from iarnet.errors import AlreadyExists
 from iarnet.models.app import Revision
 from iarnet.models.domains import Domain
+from iarnet.models.environment import Preview
 from iarnet.models.plan import WARNING_PREFIX
-from iarnet.models.project import FOREIGN_APP
 from iarnet.store.base import Store
 
 
@@ -32,10 +31,10 @@ class PreviewDomains:
             return ()
         existing = await store.domains.list()
         public = {each.component for each in existing if each.app == environment.base and not each.redirect_to}
-        wanted = plan_preview_domains(app, preview, revision.components, public)
+        label = await self._select_label(app, preview, existing)
+        wanted = plan_preview_domains(app, preview, revision.components, public, label=label)
         own = {each.host: each for each in existing if each.app == app}
         for domain in wanted:
-            await self._require_not_covered(domain, existing)
             known = own.get(domain.host, domain).model_copy(
                 update={"component": domain.component, "port": domain.port}
             )
@@ -44,15 +43,22 @@ class PreviewDomains:
             if known.certificate != "none" and await store.domains.get_certificate(known.host) is None:
                 await self._on_changed(known.host)
         for host in own.keys() - {domain.host for domain in wanted}:
-            if f".{host}".endswith(f".{app}.{preview.domain}") and not revision.get_component(own[host].component):
+            if _is_within(host, label, preview) and not revision.get_component(own[host].component):
                 await store.domains.delete(host)
                 await self._on_changed(host)
         if not wanted:
             return (f"{WARNING_PREFIX}the preview has no domain, because no component publishes an HTTP port",)
         return tuple(f"{domain.component} has the domain {domain.host}" for domain in wanted)
 
-    async def _require_not_covered(self, domain: Domain, existing: list[Domain]) -> None:
-        covering = {each.app for each in existing if each.host[0] == "*" and domain.host.endswith(each.host[1:])}
-        if len({*(await self._store.projects.find_projects("app", {domain.app, *covering})).values()}) > 1:
-            message = f"Domain {domain.host} already routes to {FOREIGN_APP}."
-            raise AlreadyExists(message, where=domain.host, hint="Choose another with `iarnet previews configure`.")
+    async def _select_label(self, app: str, preview: Preview, existing: list[Domain]) -> str:
+        """Return the preview's name, unless another project has a host there. A fallback is kept once it is used."""
+        fallback = preview.derive_fallback_name(app)
+        if any(each.app == app and _is_within(each.host, fallback, preview) for each in existing):
+            return fallback
+        holders = {each.app for each in existing if _is_within(each.host, app, preview)}
+        projects = await self._store.projects.find_projects("app", {app, *holders})
+        return fallback if len({*projects.values()}) > 1 else app
+
+
+def _is_within(host: str, label: str, preview: Preview) -> bool:
+    return f".{host}".endswith(f".{label}.{preview.domain}")

@@ -116,8 +116,7 @@ class PreviewTriggers:
         return [each for each in await self._store.environments.list_environments(app.name) if each.preview]
 
     async def _find_preview(self, app: App, source: PreviewSource) -> Environment | None:
-        name = source.derive_names(app.name)[1]
-        return next((each for each in await self._list_previews(app) if each.app == name), None)
+        return next((each for each in await self._list_previews(app) if each.is_preview_of(source)), None)
 
 
 def _wait_for_deletion(environment: Environment | None) -> None:

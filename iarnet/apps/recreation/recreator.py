@@ -106,6 +106,7 @@ class AppRecreator:
             project=backup.project,
             actor=restore.actor,
             now=restore.created_at,
+            allows_wildcards="node.add_wildcard_domains" not in request.denied_actions,
         )
         stored = names | {webhook_secret_name(manifest.backup.app): webhook_secret_name(request.app)}
         values = {stored[name]: value for name, value in manifest.secrets.items() if name in stored}

@@ -84,5 +84,7 @@ def record_scaling(rollout: Rollout, revision: int, stable_revision: int, instan
 
 
 def _rename(spec: InstanceSpec, revision: int, replica: int) -> InstanceSpec:
+    if (spec.revision, spec.replica) == (revision, replica):
+        return spec
     name = format_instance_name(spec.app, spec.component, revision, replica)
     return spec.model_copy(update={"name": name, "revision": revision, "replica": replica})

@@ -60,6 +60,7 @@ class ConfigurationWriter:
     project: str
     actor: str
     now: datetime
+    allows_wildcards: bool = False
     notes: list[str] = field(default_factory=list)
 
     async def create(self, configuration: AppConfiguration) -> None:
@@ -127,9 +128,8 @@ class ConfigurationWriter:
 
     async def _write_domain(self, spec: DomainSpec, revision: Revision | None) -> None:
         _require_port(revision, spec.component, spec.port)
-        serving = {each.app for each in await self.store.domains.list() if each.serves(spec.host)}
-        if {*(await self.store.projects.find_projects("app", serving)).values()} - {self.project}:
-            raise AlreadyExists("Another project uses it.")
+        if spec.is_wildcard and not self.allows_wildcards:
+            raise InvalidInput("Only an administrator of the node can add a wildcard.")
         is_uploaded = spec.certificate == "uploaded"
         certificate = {"certificate": "internal"} if is_uploaded else {}
         await self.store.domains.put(Domain(**dict(spec) | certificate, app=self.app))

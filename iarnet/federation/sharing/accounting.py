@@ -219,6 +219,9 @@ class PeerAccounting:
                 where="host_port",
                 hint="Let IARNet choose the port with `--set COMPONENT.publish=auto`.",
             )
+        if port in self._policy.gateway_ports:
+            message = f"Host port {port} is reserved for the gateway of node {self._policy.node}."
+            raise ProviderRefused(message, where="host_port", hint="Choose another port.")
         if address and ip_address(address) in ip_network(self._policy.network_pool):
             raise ProviderRefused(
                 f"{address} belongs to the application networks of node {self._policy.node}.",
@@ -257,7 +260,7 @@ class PeerAccounting:
 
     async def is_host_port_available(self, scope: Scope, port: HostPort) -> bool:
         """Return whether a port is in the owner's range and not claimed by anyone but the scope."""
-        if port[0] not in self._policy.host_ports:
+        if port[0] not in self._policy.host_ports or port[0] in self._policy.gateway_ports:
             return False
         claim = (await self._store.ledger.list_ports(scope.provider_id)).get(port)
         leases = await self._store.peer_leases.list(scope.origin_id) if claim else ()

@@ -93,10 +93,12 @@ def container_config(
     addresses: Mapping[int, str],
     publish_address: str,
     mounts: Sequence[VolumeMount],
+    volume_names: Mapping[tuple[str, str], str],
 ) -> dict[str, Any]:
     """Return the body of `POST /containers/create`. Unset options keep the image's defaults.
 
     `addresses` holds the application's gateway addresses by address index. `mounts` is from `list_volume_mounts`.
+    `volume_names` holds the engine's name of each volume, by application and key.
     """
     body: dict[str, Any] = {
         "Image": spec.image,
@@ -109,7 +111,7 @@ def container_config(
         "Labels": instance_labels(spec) | {VOLUMES_LABEL: ",".join(sorted({mount.key for mount in mounts}))},
         **_process_options(spec.container),
         "HostConfig": _host_config(spec, names, addresses, publish_address)
-        | {"Mounts": _mounts(spec, names, mounts)},
+        | {"Mounts": _mounts(spec, volume_names, mounts)},
     }
     if spec.container.network == "app":
         joined = {names.network(spec.app, spec.network_project): {"Aliases": list(spec.aliases)}}
@@ -198,11 +200,13 @@ def _host_config(
     }
 
 
-def _mounts(spec: InstanceSpec, names: DockerNames, mounts: Sequence[VolumeMount]) -> list[dict[str, Any]]:
+def _mounts(
+    spec: InstanceSpec, names: Mapping[tuple[str, str], str], mounts: Sequence[VolumeMount]
+) -> list[dict[str, Any]]:
     mounted = {normalize_path(mount.path) for mount in mounts}
     found: list[dict[str, Any]] = []
     for index, mount in enumerate(mounts):
-        volume = {"Type": "volume", "Source": names.volume(spec.app, *mount.key.split("/"))}
+        volume = {"Type": "volume", "Source": names[spec.app, mount.key]}
         if mount.host_file:
             # Engines before 26 cannot mount part of a volume. The second mount marks the volume as in use.
             found.append(
@@ -213,7 +217,7 @@ def _mounts(spec: InstanceSpec, names: DockerNames, mounts: Sequence[VolumeMount
             found.append(volume | {"Target": mount.path, "ReadOnly": mount.read_only})
     for shared in spec.mounts:
         mounted.add(normalize_path(shared.path))
-        source = names.volume(shared.resource, *shared.key.split("/"))
+        source = names[shared.resource, shared.key]
         # Otherwise the image's directory at this path would give an empty volume its files, owner and mode.
         options = {"ReadOnly": shared.read_only, "VolumeOptions": {"NoCopy": True}}
         found.append({"Type": "volume", "Source": source, "Target": shared.path, **options})

@@ -163,7 +163,8 @@ def _volume_resource(listed: dict[str, Any], names: DockerNames) -> ManagedObjec
     if not {APP_LABEL, COMPONENT_LABEL} <= labels.keys():
         return None
     app, component, full = labels[APP_LABEL], labels[COMPONENT_LABEL], listed["Name"]
-    before, _, after = names.volume(app, component, "\n").partition("\n")
+    format_name = names.fallback_volume if full.startswith("iarnet.") else names.volume
+    before, _, after = format_name(app, component, "\n").partition("\n")
     short = full.removeprefix(before).removesuffix(after)
     return ManagedObject(
         kind="volume",
@@ -171,7 +172,7 @@ def _volume_resource(listed: dict[str, Any], names: DockerNames) -> ManagedObjec
         name=f"{component}/{short}",
         app=app,
         component=component,
-        misnamed=names.volume(app, component, short) != full,
+        misnamed=format_name(app, component, short) != full,
     )
 
 

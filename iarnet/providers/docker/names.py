@@ -34,8 +34,13 @@ class DockerNames:
         return f"iarnet-bandwidth.{self.owner}.{instance}"
 
     def volume(self, app: str, component: str, volume: str) -> str:
-        """Return the name of a component's volume."""
+        """Return the usual name of a component's volume. `a-b` with `c` and `a` with `b-c` have the same one."""
         return f"iarnet-{app}-{component}-{volume}.{self.owner}"
+
+    def fallback_volume(self, app: str, component: str, volume: str) -> str:
+        """Return the name of a volume whose usual name belongs to another component. It is unambiguous."""
+        # No application's or component's name has a dot.
+        return f"iarnet.{app}.{component}.{volume}.{self.owner}"
 
     def gateway_container(self, provider_id: str) -> str:
         """Return the name of a provider's gateway container."""

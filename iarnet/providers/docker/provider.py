@@ -647,6 +647,7 @@ class DockerProvider:
             addresses=addresses,
             publish_address=self._publish_address,
             mounts=mounts,
+            volume_names=await self._volumes.find_names(spec, mounts),
         ) | clamp_image_health_check(image)
         body["HostConfig"] |= access.host_config
         if self.borrowed_images:

@@ -1,6 +1,7 @@
 """Named volumes, which outlive the instances that use them."""
 
 import asyncio
+from collections.abc import Sequence
 from contextlib import suppress
 from functools import partial
 from typing import Any
@@ -55,11 +56,11 @@ class DockerVolumes:
         notes: list[str] = []
         for mount in list_volume_mounts(spec, list_image_volume_paths(image)):
             component, _, short = mount.key.partition("/")
-            name = self._names.volume(spec.app, component, short)
             labels = volume_labels(self._names.owner, spec.app, component)
             volume = prepared.get(mount.key)
             is_seeded = bool(volume and volume.seed)
-            async with self._locks.setdefault(name, asyncio.Lock()):
+            async with self._locks.setdefault(self._names.volume(spec.app, component, short), asyncio.Lock()):
+                name, _ = await self._find(spec.app, mount.key)
                 created = await self._engine.call(partial(_create, name=name, labels=labels, is_seeded=is_seeded))
                 _require_labels(name, created["Labels"], labels)
                 seed = partial(seed_volume, spec=resolved, volume=volume, name=name, user=user) if volume else None
@@ -71,24 +72,40 @@ class DockerVolumes:
                 mounts.append(mount)
         return mounts, tuple(dict.fromkeys(notes))
 
+    async def find_names(self, spec: InstanceSpec, mounts: Sequence[VolumeMount]) -> dict[tuple[str, str], str]:
+        """Return the engine's names of `mounts` and of the bound resources' volumes, by application and key."""
+        keys = [*((spec.app, each.key) for each in mounts), *((each.resource, each.key) for each in spec.mounts)]
+        return {key: (await self._find(*key))[0] for key in keys}
+
     async def remove(self, app: str, volume: str) -> None:
         """Remove the volume `{component}/{volume}` if it exists. Raises `Conflict` if it is in use."""
-        component, _, short = volume.partition("/")
-        name = self._names.volume(app, component, short)
-        existing = await none_if_not_found(self._engine.query(lambda c: c.inspect_volume(name)))
+        name, existing = await self._find(app, volume)
         if existing is None:
             return
-        _require_labels(name, existing["Labels"], volume_labels(self._names.owner, app, component))
+        _require_labels(name, existing["Labels"], volume_labels(self._names.owner, app, volume.partition("/")[0]))
         try:
             await self._engine.call(lambda c: remove_volume(c, name))
         except Conflict as e:
             raise Conflict(f"Volume {name} is in use.", hint="Remove the instances that use it first.") from e
 
+    async def _find(self, app: str, key: str) -> tuple[str, dict[str, Any] | None]:
+        """Return the name that a volume has or would get, and its description if it exists (decision 0268)."""
+        component, _, short = key.partition("/")
+        fallback = self._names.fallback_volume(app, component, short)
+        # First, because the usual name may have become free since.
+        if found := await none_if_not_found(self._engine.query(lambda c: c.inspect_volume(fallback))):
+            return fallback, found
+        name = self._names.volume(app, component, short)
+        found = await none_if_not_found(self._engine.query(lambda c: c.inspect_volume(name)))
+        labels, own = (found or {}).get("Labels") or {}, volume_labels(self._names.owner, app, component)
+        is_taken = labels.keys() >= own.keys() and not labels.items() >= own.items()
+        return (fallback, None) if is_taken else (name, found)
+
     async def _require_shared(self, mount: SharedMount) -> None:
         """Check that a resource's volume exists, because the engine would create an empty one."""
-        component, _, short = mount.key.partition("/")
-        name = self._names.volume(mount.resource, component, short)
-        if (existing := await none_if_not_found(self._engine.query(lambda c: c.inspect_volume(name)))) is None:
+        component = mount.key.partition("/")[0]
+        name, existing = await self._find(mount.resource, mount.key)
+        if existing is None:
             hint = f"Check the resource with `iarnet resources show {mount.resource}`."
             raise VolumeUnavailable(f"The volume of {mount.resource} is not on this engine.", where=name, hint=hint)
         _require_labels(name, existing["Labels"], volume_labels(self._names.owner, mount.resource, component))

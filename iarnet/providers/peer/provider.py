@@ -23,6 +23,7 @@ from iarnet.models.volume_helper import HELPER_COMPONENT, is_volume_helper
 from iarnet.models.workload import build_task_instance_name, is_task_app
 from iarnet.models.written_files import FileQuery, FileScan
 from iarnet.network.base import CALL_TIMEOUT_S, PeerCalls
+from iarnet.planning.desired_state import format_instance_name
 from iarnet.providers.base import ByteStream, ImageSource, SecretReader
 from iarnet.providers.peer import methods, task_files
 from iarnet.providers.peer.codec import decode_reply, invalid_reply_error
@@ -324,14 +325,16 @@ class PeerProvider:
         """Return a reported instance as one of this provider, so that a peer cannot speak for another provider."""
         if name not in ("", instance.name) or not _INSTANCE_NAME.fullmatch(instance.name):
             raise invalid_reply_error(self.info.id, "it describes another instance")
-        expected = f"iarnet-{instance.app}-{instance.component}-r{instance.revision}-{instance.replica}"
+        parts = (instance.app, instance.component, instance.revision, instance.replica)
+        # An instance that predates decision 0268 keeps its name until it is replaced.
+        expected = {format_instance_name(*parts), "iarnet-{}-{}-r{}-{}".format(*parts)}
         if is_task_app(instance.app):
-            expected = build_task_instance_name(instance.component, instance.replica)
+            expected = {build_task_instance_name(instance.component, instance.replica)}
             # `iarnet run` exits with this code, and a shell would read 256 as success.
             if instance.state == "exited" and instance.exit_code not in range(256):
                 instance = instance.model_copy(update={"exit_code": 255})
         is_helper = instance.component == HELPER_COMPONENT and is_volume_helper(instance.name)
-        if instance.name != expected and not is_helper:
+        if instance.name not in expected and not is_helper:
             raise invalid_reply_error(self.info.id, f"{instance.name} is not an instance of {instance.app}")
         if len(instance.model_dump_json()) > _MAX_INSTANCE_BYTES:
             raise invalid_reply_error(self.info.id, f"the description of {instance.name} is too large")

@@ -19,7 +19,7 @@ def create_qemu_provider(
     options = QemuOptions(
         installation=inspect_installation(vm.binary, vm.accelerator),
         images=DiskImages(settings.vm_image_dir, settings.data_dir / "vm-image-cache", downloader),
-        ports=PortPool(settings.docker.publish_address, settings.docker.port_range),
+        ports=PortPool(settings.docker.publish_address, settings.docker.port_range, settings.gateway.reserved_ports),
         cgroups=find_cgroups(),
         boot_timeout_s=vm.boot_timeout_s,
         has_outbound_network=vm.network,

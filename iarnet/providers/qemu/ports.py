@@ -21,6 +21,7 @@ class PortPool:
 
     address: str
     ports: range
+    gateway_ports: tuple[int, ...] = ()
 
     def is_free(self, port: int, protocol: str = "tcp") -> bool:
         """Return whether nothing is bound to a port on the address for published ports."""
@@ -35,6 +36,7 @@ class PortPool:
             PortTaken: A requested port is in use, or the range is exhausted.
             ProviderRefused: QEMU cannot forward a port.
         """
+        holders = {**holders, **dict.fromkeys(self.gateway_ports, "the gateway")}
         taken = {*holders, *(port.host_port for port in spec.ports if port.host_port)}
         allocated = []
         for port in spec.ports:

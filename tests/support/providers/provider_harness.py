@@ -315,7 +315,9 @@ class DockerHarness:
     async def crash_before_start(self, spec: InstanceSpec) -> None:
         network = self.names.network(spec.app)
         await self._call(self.client.create_network, network, "bridge", labels={OWNER_LABEL: self.owner})
-        body = container_config(spec, {}, names=self.names, addresses={}, publish_address="0.0.0.0", mounts=())
+        body = container_config(
+            spec, {}, names=self.names, addresses={}, publish_address="0.0.0.0", mounts=(), volume_names={}
+        )
         await self._call(self.client.create_container_from_config, body, name=self.names.container(spec.name))
 
     async def exit_instance(self, name: str, exit_code: int) -> None:

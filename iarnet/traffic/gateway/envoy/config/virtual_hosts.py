@@ -137,6 +137,8 @@ class VirtualHostBuilder:
         virtual_host = self._copy_internal_host(domain) or VirtualHost(name=f"{domain.app}/{domain.component}")
         del virtual_host.domains[:], virtual_host.routes[:]
         virtual_host.domains.append(domain.host)
+        if domain.is_wildcard:
+            virtual_host.routes.append(_deeper_hosts_route(domain.host))
         virtual_host.routes.extend(routes)
         virtual_host.metadata.CopyFrom(
             VirtualHost(metadata=virtual_host_metadata(domain.component, domain.app)).metadata
@@ -184,6 +186,14 @@ def _target_service(domain: Domain, services: Iterable[Service]) -> Service | No
 def _prefer_http1(cluster: str, app_resources: AppXdsResources) -> str:
     http1_name = http1_cluster_name(cluster)
     return http1_name if http1_name in app_resources.resources[CLUSTER_TYPE] else cluster
+
+
+def _deeper_hosts_route(wildcard: str) -> Any:
+    """Build the route that limits a wildcard to one label. Envoy's own wildcards match any number."""
+    route = _direct_response(404, "No application has this domain.")
+    regex = rf"([^.]*\.){{{wildcard.count('.') + 1}}}[^:].*"
+    route.match.headers.add(name=":authority", string_match={"safe_regex": {"regex": regex}})
+    return route
 
 
 def _challenge_route(challenge: AcmeChallenge) -> Any:
