@@ -65,7 +65,8 @@ class BatchActivities:
             result = await self._handlers[operation.kind](op_input)
         except IarnetError as error:
             activity.logger.info("operation failed: %s", error.code)
-            failure = to_deployment_failure(redact_error(error, self._secrets))
+            redact = await self._secrets.load_app_redactor(op_input.app)
+            failure = to_deployment_failure(redact_error(error, redact))
             return None if error.retryable else BatchStep(operation=operation.id, state="failed", failure=failure)
         except Exception:
             activity.logger.exception("unexpected error")

@@ -4,7 +4,7 @@ import errno
 import json
 import sys
 import time
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping, Sequence
 from datetime import timedelta
 from typing import Any
 
@@ -54,9 +54,8 @@ def require_issuing_run(headers: Mapping[str, Payload], run_id: str | None) -> N
         raise to_application_error(ResetRefused(message, where=run_id or "", hint=hint))
 
 
-def redact_error(error: IarnetError, secrets: SecretStore) -> IarnetError:
+def redact_error(error: IarnetError, redact: Callable[[str], str]) -> IarnetError:
     """Return a copy of the error with secrets removed, safe to store in a workflow history."""
-    redact = secrets.redact
     return type(error)(
         redact(error.message),
         where=redact(error.where),
@@ -205,7 +204,9 @@ class _ActivityInbound(ActivityInboundInterceptor):
             return result
         except IarnetError as error:
             activity.logger.info("activity failed: %s", error.code)
-            raise to_application_error(redact_error(error, self._secrets), self._errors.count(error)) from None
+            app = "" if isinstance(error, StoreUnavailable) else _find_app(input.args)
+            redact = await self._secrets.load_app_redactor(app)
+            raise to_application_error(redact_error(error, redact), self._errors.count(error)) from None
         except FailureError:
             raise
         except Exception as error:
@@ -225,3 +226,9 @@ class _ActivityInbound(ActivityInboundInterceptor):
                 raise
             path, hint = str(error.filename or ""), "Free up disk space; pending work then resumes."
             raise StoreUnavailable("No space left on a disk of the node.", where=path, hint=hint) from None
+
+
+def _find_app(arguments: Sequence[object]) -> str:
+    """Return the application that an activity's input or its request names, or ""."""
+    holders = (holder for each in arguments for holder in (each, getattr(each, "request", None)))
+    return next((app for holder in holders if isinstance(app := getattr(holder, "app", None), str)), "")

@@ -70,7 +70,8 @@ class RecoveryActivities:
                 return RestartResult(outcome="gone", detail="It no longer exists.")
             except InstanceFailed as error:
                 # The message includes the output of the instance's health check, which may contain secrets.
-                detail = self._secrets.redact(error.message)
+                redact = await self._secrets.load_app_redactor(target.app, target.instance)
+                detail = redact(error.message)
                 await self._add_event(target, "instance.restart-failed", detail)
                 return RestartResult(outcome="failed", detail=detail)
 

@@ -139,7 +139,8 @@ class ResourceActivities:
             await forget_resource(self._store, self._secrets, resource)
 
     async def _record_failure(self, name: str, error: IarnetError) -> None:
-        health = ResourceHealth(is_healthy=False, message=self._secrets.redact(error.message), since=self._clock())
+        redact = await self._secrets.load_app_redactor(name)
+        health = ResourceHealth(is_healthy=False, message=redact(error.message), since=self._clock())
         await self._update(name, health=health)
 
     async def _update(self, name: str, **changes: object) -> None:

@@ -94,7 +94,8 @@ class SourceActivities:
                 await self._store.apps.set_status(app.name, "idle", app.epoch)
 
     async def _add_event(self, app: str, kind: str, message: str) -> None:
-        event = AppEvent(time=self._clock(), app=app, kind=kind, message=self._secrets.redact(message))
+        redact = await self._secrets.load_app_redactor(app)
+        event = AppEvent(time=self._clock(), app=app, kind=kind, message=redact(message))
         await self._store.events.add(event)
 
     async def _resolve_upstream(self, app: str, git: GitSource) -> str:

@@ -145,7 +145,8 @@ async def get_deployment_build_log(
     ended = deployment.finished_at
     if ended and component in await events.get_last_build_lines(deployment.app, ended):
         return DeploymentBuildLog(replaced=True)
-    return DeploymentBuildLog(lines=tuple(map(context.secrets.redact, lines)))
+    redact = await context.secrets.load_app_redactor(deployment.app)
+    return DeploymentBuildLog(lines=tuple(map(redact, lines)))
 
 
 @router.get(

@@ -1,5 +1,7 @@
 """Routes that run a command in a component's instance."""
 
+import asyncio
+
 from fastapi import APIRouter, WebSocket, WebSocketDisconnect
 from pydantic import ValidationError
 
@@ -35,7 +37,8 @@ async def exec_command(app: AppName, component: ComponentName, body: ExecBody, c
     A WebSocket on the same path streams input and output; see `iarnet/runtime/exec_protocol.py`.
     """
     result = await collect_exec_result(await _start_exec_session(context, app, component, body))
-    return result.model_copy(update={"output": context.secrets.redact(result.output)})
+    redact = await context.secrets.load_app_redactor(app)
+    return result.model_copy(update={"output": await asyncio.to_thread(redact, result.output)})
 
 
 @router.websocket("/exec", dependencies=[require("app.exec", "app")])

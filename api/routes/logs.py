@@ -102,7 +102,8 @@ async def get_build_log(app: AppName, component: ComponentName, context: Context
     if not lines:
         hint = "Components with a prebuilt image are not built, and a build that just started has no output yet."
         raise NotFound(f"Component {component!r} has no build log.", where=f"{app}/{component}", hint=hint)
-    return BuildLogView(component=component, lines=tuple(context.secrets.redact(line) for line in lines))
+    redact = await context.secrets.load_app_redactor(app)
+    return BuildLogView(component=component, lines=tuple(redact(line) for line in lines))
 
 
 async def read_log_tail(context: ApiContext, selection: LogSelection) -> MergedLog:

@@ -9,7 +9,7 @@ from api.permissions import require
 from api.schemas.requests import SecretBody, SecretName
 from api.secret_scope import SecretScope, SecretScopeDep
 from api.views.secret_usage import find_outdated_apps, find_secret_references
-from iarnet.errors import Conflict, NotFound
+from iarnet.errors import Conflict, NotFound, QuotaExceeded
 from iarnet.models.base import Value
 from iarnet.models.project import ProjectFilter
 from iarnet.models.variables import is_variable_secret
@@ -46,7 +46,7 @@ async def list_secrets(scope: SecretScopeDep) -> SecretNames:
     "/{name:path}",
     operation_id="putSecret",
     summary="Store a secret",
-    responses=error_responses(NotFound),
+    responses=error_responses(NotFound, QuotaExceeded),
     dependencies=[require("secret.write", "secret")],  # a name with a line break matches no route
 )
 async def put_secret(name: SecretName, body: SecretBody, context: ContextDep, scope: SecretScopeDep) -> StoredSecret:

@@ -110,12 +110,14 @@ class LogReader:
         self._context = context
         self._retained = context.store.app_logs
         self._selection = selection
+        self._redact: Callable[[str], str] = context.secrets.redact
 
     async def read(self, instances: Sequence[Instance], deployment: Deployment | None) -> MergedLog:
         """Read all instances concurrently, and merge their lines with the retained ones by time.
 
         If nothing else is left of the instance that failed in `deployment`, the lines in its failure are added.
         """
+        await self._load_secrets()
         chunks = await self._list_chunks()
         scans = await asyncio.gather(*(self._scan(instance, chunks) for instance in instances))
         entries = await self._merge(scans, chunks, {})
@@ -130,6 +132,7 @@ class LogReader:
         """
         now = self._context.clock()
         instances, chunks = await poll(), await self._list_chunks()
+        await self._load_secrets()
         scans = await self._scan_tails(instances or (), chunks, cursors)
         backlog = _sort_by_time(await self._merge(scans, chunks, cursors))
         for entry in backlog:
@@ -151,6 +154,7 @@ class LogReader:
         """
         now = self._context.clock()
         instances, chunks = await poll(), await self._list_chunks()
+        await self._load_secrets()
         if resumed:
             position, backlog = deepcopy(resumed), await self._read_missed_lines(instances or (), chunks, resumed)
             for instance in instances or ():
@@ -265,6 +269,9 @@ class LogReader:
         ]
         return merge_streams(streams)
 
+    async def _load_secrets(self, instance: str = "") -> None:
+        self._redact = await self._context.secrets.load_app_redactor(self._selection.app, instance)
+
     async def _list_chunks(self, written_since: datetime | None = None) -> list[LogChunk]:
         chunks = await self._retained.list_chunks(self._selection.app, written_since)
         return [chunk for chunk in chunks if self._selection.component in (None, chunk.source.component)]
@@ -362,6 +369,7 @@ class LogReader:
 
     async def _follow_instance(self, instance: Instance, query: LogQuery, now: datetime) -> AsyncIterator[_LogItem]:
         try:
+            await self._load_secrets(instance.name)
             provider = self._context.providers.get(instance.provider_id)
             async for line in _follow_across_restarts(provider, instance.name, query, now):
                 if entry := self._select(instance.component, instance.name, line.time, line.stream, line.text):
@@ -382,7 +390,7 @@ class LogReader:
         self, component: str, instance: str, time: datetime | None, stream: str, text: str
     ) -> LogEntry | None:
         """Mask a line, and return it if it is selected. A retained line may hold a secret that was stored later."""
-        text = self._context.secrets.redact(text)
+        text = self._redact(text)
         if not self._selection.matches(time, text):
             return None
         return LogEntry(component=component, instance=instance, time=time, stream=stream, text=text)

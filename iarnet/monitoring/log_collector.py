@@ -3,7 +3,7 @@
 import asyncio
 import time
 from collections import deque
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator, Awaitable
 from contextlib import asynccontextmanager
 from datetime import datetime, timedelta
 from functools import partial
@@ -15,6 +15,7 @@ from iarnet.models.app_log import LogSource, RetainedLine
 from iarnet.models.instance import Instance, LogQuery
 from iarnet.providers.base import Provider, Providers
 from iarnet.runtime.controllers import Controller, KeyedPass
+from iarnet.secrets.base import SecretStore
 from iarnet.store.base import Store
 
 MAX_COPIED_LINES = 10_000
@@ -38,13 +39,13 @@ class AppLogCollector:
 
     Args:
         store: Holds the instances and their retained lines.
-        redact: Masks the secrets in a line.
+        secrets: Masks the lines.
         max_bytes: The size limit of each application's retained lines.
     """
 
-    def __init__(self, store: Store, redact: Callable[[str], str], max_bytes: int) -> None:
+    def __init__(self, store: Store, secrets: SecretStore, max_bytes: int) -> None:
         self._store = store
-        self._redact = redact
+        self._secrets = secrets
         self._max_bytes = max_bytes
         self._followed = 0
 
@@ -107,10 +108,11 @@ class AppLogCollector:
         return max(interval_s, min(_PAUSE_PER_BUSY_S * (time.monotonic() - began), _MAX_EXTRA_PAUSE_S))
 
     async def _read(self, provider: Provider, instance: Instance, buffer: "_LineBuffer", *, follow: bool) -> None:
+        redact = await self._secrets.load_app_redactor(instance.app, instance.name)
         query = LogQuery(tail=MAX_COPIED_LINES, follow=follow, since=buffer.since)
         async for line in provider.logs(instance.name, query):
             if line.time:  # otherwise it is a notice of the platform
-                buffer.add(RetainedLine(line.time, line.stream, self._redact(line.text)))
+                buffer.add(RetainedLine(line.time, line.stream, redact(line.text)))
 
 
 class _LineBuffer:

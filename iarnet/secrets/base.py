@@ -1,19 +1,29 @@
 """The secret store interface and secret naming. All other code passes secret names, never values."""
 
-from collections.abc import Awaitable, Callable, Iterable, Mapping
+from collections.abc import Awaitable, Callable, Mapping
 from contextlib import AbstractContextManager
-from typing import Protocol
+from datetime import datetime
+from typing import NamedTuple, Protocol
 
 from iarnet.models.component import EnvVar
 from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.models.variables import SECRET_REFERENCE, variable_secret_prefix
+from iarnet.secrets.redaction import Redactor
 
 REGISTRY_SECRET_PREFIX = "@registries"
 PROJECT_SECRET_PREFIX = "@projects"
 # No name in a request may contain an `@`, so everything that starts with one is the node's too.
 _NODE_PREFIXES = frozenset({"acme", "authority", "leases", "tls"})
 _PROVIDER_PREFIX = "credentials/provider-"
-_MIN_MASKED_LENGTH = 6
+
+RETIRED_SECRET_PREFIX = "@retired"
+"""A deleted or replaced value is kept as `@retired/{name}/{header}` for as long as it must be masked."""
+
+NODE_OWNER, NO_OWNER = "@node", "@none"
+"""In place of a project: the secret is masked for every project, or only in the node's own output."""
+
+HEADER_BYTES = 25
+"""The length of a ciphertext's header: its format, its version, and enough to tell it from any other."""
 
 
 def qualify_secret_name(project: str, name: str) -> str:
@@ -73,6 +83,45 @@ def credential_secret_name(credential: str) -> str:
     """
     project, name = split_secret_name(credential)
     return qualify_secret_name(project, f"credentials/{name.removeprefix('credentials/')}")
+
+
+class SecretRow(NamedTuple):
+    """A stored value, current or retired. `key` is its storage key, and `header` the start of its ciphertext."""
+
+    key: str
+    header: bytes
+    written_at: datetime
+
+    @property
+    def name(self) -> str:
+        """The name of the secret that has or had this value."""
+        prefix, _, rest = (name := self.key.removesuffix("/")).partition("/")
+        return rest.rpartition("/")[0] if prefix == RETIRED_SECRET_PREFIX else name
+
+    @property
+    def version(self) -> str:
+        """The `SecretStore.get_version` of this value."""
+        return self.header[1:13].hex()
+
+
+class SecretUsage(Protocol):
+    """Tells in whose output a secret can appear."""
+
+    async def find_owner(self, name: str) -> str:
+        """Return the project for which a secret is masked, `NODE_OWNER` or `NO_OWNER`."""
+        ...
+
+    async def list_rows(self) -> list[SecretRow]:
+        """Return all current and retired values."""
+        ...
+
+    async def list_app_rows(self, app: str, instance: str = "") -> tuple[str | None, list[SecretRow]]:
+        """Return an application's project, and the values that its instances, or one of them, may have received."""
+        ...
+
+    async def list_unused_rows(self, retired_before: datetime) -> list[SecretRow]:
+        """Return the retired values that no instance, unfinished task or running deployment may have received."""
+        ...
 
 
 class SecretStore(Protocol):
@@ -137,7 +186,22 @@ class SecretStore(Protocol):
         ...
 
     def redact(self, text: str) -> str:
-        """Replace every secret value that this process has read or written with `***`."""
+        """Replace the secrets of all projects with `***`. Use it only for text that belongs to no project."""
+        ...
+
+    def get_redactor(self, project: str) -> Redactor:
+        """Return the function that masks the secrets of a project and of the node, including later ones."""
+        ...
+
+    async def load_app_redactor(self, app: str, instance: str = "") -> Redactor:
+        """Load the secrets of an application's instances, or of one, and return the redactor of its project.
+
+        For an unknown application, or while the store is unavailable, it masks the secrets of all projects.
+        """
+        ...
+
+    async def load_row(self, row: SecretRow) -> str:
+        """Mask the value of a current or retired row, and return it. It is empty if the row is gone or corrupted."""
         ...
 
 
@@ -152,20 +216,3 @@ async def resolve_secret_references(get_secret: Callable[[str], Awaitable[str]],
     prefix = variable_secret_prefix(app)
     values = {id: await get_secret(f"{prefix}/{id}") for id in set(SECRET_REFERENCE.findall(text))}
     return SECRET_REFERENCE.sub(lambda found: values[found[1]], text)
-
-
-def extend_redactor(redact: Callable[[str], str], values: Iterable[str]) -> Callable[[str], str]:
-    """Return a function that also masks each line of `values` that has six or more characters.
-
-    Use it for the output of a program that received the values. Elsewhere, short lines would hide ordinary words.
-    """
-    lines = {line.strip() for value in values for line in value.splitlines()}
-    masked = sorted((line for line in lines if len(line) >= _MIN_MASKED_LENGTH), key=len, reverse=True)
-
-    def redact_lines(text: str) -> str:
-        text = redact(text)
-        for line in masked:
-            text = text.replace(line, "***")
-        return text
-
-    return redact_lines

@@ -7,7 +7,6 @@ import asyncio
 import base64
 import binascii
 import os
-import re
 import secrets
 import stat
 import string
@@ -16,21 +15,27 @@ from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Protocol
-from urllib.parse import quote
 
 from cryptography.exceptions import InvalidTag
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
-from iarnet.errors import InvalidConfig, InvalidInput, NotFound
+from iarnet.errors import InvalidConfig, InvalidInput, NotFound, StoreUnavailable
 from iarnet.models.component import EnvVar
-from iarnet.secrets.base import split_secret_name
+from iarnet.secrets.base import (
+    HEADER_BYTES,
+    NODE_OWNER,
+    RETIRED_SECRET_PREFIX,
+    SecretRow,
+    SecretUsage,
+    is_node_secret,
+    split_secret_name,
+)
+from iarnet.secrets.masked_values import MaskedValues
+from iarnet.secrets.redaction import Redactor
 
 _KEY_BYTES, _NONCE_BYTES, _FORMAT_VERSION = 32, 12, b"\x01"
 _RESTORED_FORMAT_VERSION = b"\x02"
 """Followed by the secret's version and then the nonce. Another node must not choose a nonce for this key."""
-_MIN_REDACTED_LENGTH = 6
-# Masking a PEM boundary or a single word would hide ordinary text.
-_ORDINARY_LINE = re.compile(r"-----.*|\W*[A-Za-z][a-z]{0,18}\W*")
 _ALPHABET = string.ascii_letters + string.digits
 _PLACEHOLDER = "{secret}"
 
@@ -56,23 +61,25 @@ class CiphertextStore(Protocol):
 
 
 class EncryptedSecretStore:
-    """A `SecretStore` that encrypts values before storing them. `key` is 32 bytes long."""
+    """A `SecretStore` that encrypts values before storing them. `key` is 32 bytes long.
 
-    def __init__(self, rows: CiphertextStore, key: bytes) -> None:
+    Without `usage`, it knows no projects: every value is masked everywhere, until the process exits.
+    """
+
+    def __init__(self, rows: CiphertextStore, key: bytes, usage: SecretUsage | None = None) -> None:
         if len(key) != _KEY_BYTES:
             raise InvalidConfig(
                 f"The secret encryption key is {len(key)} bytes long; expected {_KEY_BYTES}.", where="secrets"
             )
         self._rows, self._cipher = rows, AESGCM(key)
         self._held: dict[str, str] = {}
-        self._known_values: set[str] = set()
-        self._pattern: re.Pattern[str] | None = None
+        self._usage, self._masked = usage, MaskedValues()
         self._lock = asyncio.Lock()
 
     @classmethod
-    def open(cls, rows: CiphertextStore, key_file: Path) -> "EncryptedSecretStore":
+    def open(cls, rows: CiphertextStore, key_file: Path, usage: SecretUsage | None = None) -> "EncryptedSecretStore":
         """Create a store with the key in `key_file`, generating the file if needed. Raises `InvalidConfig`."""
-        return cls(rows, load_or_create_encryption_key(key_file))
+        return cls(rows, load_or_create_encryption_key(key_file), usage)
 
     async def check(self) -> None:
         """Verify the key against the stored secrets, and load them all for `redact`.
@@ -90,6 +97,17 @@ class EncryptedSecretStore:
             # A corrupted secret is reported when it is used, not at startup.
             with suppress(InvalidConfig):
                 await self.get(name)
+        await self.refresh_masking()
+
+    async def refresh_masking(self) -> None:
+        """Mask the retired values and those that other processes have stored, and forget those that are gone."""
+        if self._usage is None:
+            return
+        rows, known = await self._usage.list_rows(), self._masked.list_headers()
+        for row in rows:
+            if row.header not in known:
+                await self.load_row(row)
+        await self._masked.retain({*(row.header for row in rows), *map(str.encode, self._held)})
 
     async def put(self, name: str, value: str) -> None:
         """Encrypt and store a secret, unless its value is unchanged. Raises `InvalidInput` for an invalid name."""
@@ -105,8 +123,8 @@ class EncryptedSecretStore:
     @contextmanager
     def hold_in_memory(self, values: Mapping[str, str]) -> Iterator[None]:
         """Serve values from memory until the block ends. They are redacted like stored ones."""
-        for value in values.values():
-            self._register_for_redaction(value)
+        for name, value in values.items():
+            self._masked.add(NODE_OWNER, name.encode(), value)
         self._held.update(values)
         try:
             yield
@@ -124,7 +142,7 @@ class EncryptedSecretStore:
             hint = f"Store it first: `iarnet secrets set {given}`."
             raise NotFound(f"Secret {given!r} not found.", where=given, hint=hint)
         value = self._decrypt(name, ciphertext)
-        self._register_for_redaction(value)
+        self._masked.add(await self._find_owner(name), ciphertext[:HEADER_BYTES], value)
         return value
 
     async def get_version(self, name: str) -> str | None:
@@ -142,13 +160,14 @@ class EncryptedSecretStore:
         """Delete a secret and all secrets below it. Matches whole segments: `shop` spares `shop2/db`."""
         if not prefix.strip("/"):
             raise InvalidInput("Cannot delete all secrets at once.", hint="Specify an application or a secret.")
+        for name in await self.names(prefix):
+            await self._retire(name)
         await self._rows.delete(_storage_key(prefix))
 
     async def names(self, prefix: str = "") -> list[str]:
         """List the sorted names at and below `prefix`, or all names if it is empty."""
-        return sorted(
-            name.removesuffix("/") for name in await self._rows.list_names(_storage_key(prefix) if prefix else "")
-        )
+        keys = await self._rows.list_names(_storage_key(prefix) if prefix else "")
+        return sorted(key.removesuffix("/") for key in keys if not key.startswith(f"{RETIRED_SECRET_PREFIX}/"))
 
     async def resolve(self, env: EnvVar) -> str | None:
         """Return the variable's value with `{secret}` substituted, or the bare secret if it has no value."""
@@ -173,19 +192,44 @@ class EncryptedSecretStore:
             raise InvalidConfig(message, where="secrets.key_file", hint=hint) from None
 
     def redact(self, text: str) -> str:
-        """Mask known values of six or more characters, their URL-encoded forms and their lines."""
-        if self._pattern is None and self._known_values:
-            longest_first = sorted(self._known_values, key=len, reverse=True)
-            self._pattern = re.compile("|".join(re.escape(value) for value in longest_first))
-        return self._pattern.sub("***", text) if self._pattern else text
+        """Mask the known values of all projects."""
+        return self._masked.redact_all(text)
+
+    def get_redactor(self, project: str) -> Redactor:
+        """Return the redactor of a project."""
+        return self._masked.get_redactor(project)
+
+    async def load_app_redactor(self, app: str, instance: str = "") -> Redactor:
+        """Load what another process has stored, or an administrator has bound from another project."""
+        with suppress(StoreUnavailable):
+            project, rows = await self._usage.list_app_rows(app, instance) if self._usage and app else (None, [])
+            if project:
+                for row in rows:
+                    if not self._masked.contains(project, row.header):
+                        await self.load_row(row, project)
+                return self.get_redactor(project)
+        return self._masked.redact_all
+
+    async def load_row(self, row: SecretRow, project: str = "") -> str:
+        """Decrypt a row, and mask its value for its owner and for `project`."""
+        ciphertext = await self._rows.get(row.key) or b""
+        try:
+            value = self._decrypt(row.name, ciphertext)
+        except InvalidConfig:
+            return ""
+        for owner in filter(None, (await self._find_owner(row.name), project)):
+            self._masked.add(owner, ciphertext[:HEADER_BYTES], value)
+        return value
 
     async def _write(self, name: str, value: str, header: bytes) -> None:
         if not name or name != name.strip("/"):
             raise InvalidInput(f"{name!r} is not a valid secret name.", hint="Use a name such as credentials/github.")
+        self._masked.require_room(owner := await self._find_owner(name))
+        await self._retire(name)
         nonce = os.urandom(_NONCE_BYTES)
         ciphertext = header + nonce + self._cipher.encrypt(nonce, value.encode(), name.encode())
         await self._rows.put(_storage_key(name), ciphertext)
-        self._register_for_redaction(value)
+        self._masked.add(owner, ciphertext[:HEADER_BYTES], value)
 
     def _decrypt(self, name: str, ciphertext: bytes) -> str:
         if ciphertext.startswith(_RESTORED_FORMAT_VERSION):
@@ -202,13 +246,13 @@ class EncryptedSecretStore:
                 hint="Restore this node's previous key file, or store the secret again.",
             ) from None
 
-    def _register_for_redaction(self, value: str) -> None:
-        lines = (line for line in map(str.strip, value.splitlines()) if not _ORDINARY_LINE.fullmatch(line))
-        forms = {each for each in (value, value.strip(), *lines) if len(each) >= _MIN_REDACTED_LENGTH}
-        forms |= {quote(value, safe="")} if forms else set()
-        if not forms <= self._known_values:
-            self._known_values |= forms
-            self._pattern = None
+    async def _find_owner(self, name: str) -> str:
+        return await self._usage.find_owner(name) if self._usage else NODE_OWNER
+
+    async def _retire(self, name: str) -> None:
+        """Keep a copy of a value that workloads may have, so that it is still masked after a restart."""
+        if self._usage and not is_node_secret(name) and (ciphertext := await self._rows.get(_storage_key(name))):
+            await self._rows.put(f"{RETIRED_SECRET_PREFIX}/{name}/{ciphertext[:HEADER_BYTES].hex()}/", ciphertext)
 
 
 def _storage_key(name: str) -> str:

@@ -22,6 +22,7 @@ from iarnet.runtime.ssrf_guard import (
     resolve_host_addresses,
 )
 from iarnet.secrets.base import SecretStore, credential_secret_name
+from iarnet.secrets.redaction import Redactor
 from iarnet.sources.git_env import (
     GitConfig,
     GitExecutableConfig,
@@ -86,7 +87,7 @@ class GitRemoteConnector:
         with contextlib.ExitStack() as stack:
             key = stack.enter_context(_key_file(self.keys, secret)) if secret and parsed.scheme == "ssh" else None
             header = _authorization(parsed, secret) if secret and not key else ()
-            redact = self.secrets.redact if self.secrets else str
+            redact = await Redactor().extend([secret] if secret else [])
             access = _RemoteAuth(parsed.origin, credential, header, key, redact)
             yield GitRemote(self, parsed, await self.resolve_host(parsed), access)
 

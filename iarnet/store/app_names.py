@@ -10,7 +10,7 @@ from iarnet.models.lease import Lease
 from iarnet.models.project import DEFAULT_PROJECT, FOREIGN_APP, ProjectFilter, is_visible, project_not_found_error
 from iarnet.models.sharing import is_borrowed
 from iarnet.models.workload import is_task_app
-from iarnet.secrets.base import app_secret_prefix
+from iarnet.secrets.base import RETIRED_SECRET_PREFIX, app_secret_prefix
 from iarnet.store import tables
 from iarnet.store.secrets import has_secret_prefix
 from iarnet.store.statements import delete_rows, select_rows, upsert_row
@@ -94,7 +94,8 @@ def is_name_in_use(connection: Connection, app: str) -> bool:
 
 def release_app_name(connection: Connection, app: str) -> None:
     """Take a name from its project, and delete its history and the generated secrets that no volume needs."""
-    connection.execute(delete(tables.secrets).where(has_secret_prefix(f"{app_secret_prefix(app)}/")))
+    for prefix in ("", f"{RETIRED_SECRET_PREFIX}/"):
+        connection.execute(delete(tables.secrets).where(has_secret_prefix(f"{prefix}{app_secret_prefix(app)}/")))
     number, epoch = read_last_deployment(connection, app)
     for table in (tables.deployments, tables.events):
         delete_rows(connection, table, app=app)

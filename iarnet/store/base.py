@@ -9,6 +9,7 @@ from datetime import datetime, timedelta
 from typing import Protocol
 
 from iarnet.models.change_notice import ChangeBatch
+from iarnet.secrets.base import SecretUsage
 from iarnet.store.interfaces.alerts import AlertRepository, ReceiverRepository
 from iarnet.store.interfaces.app_logs import AppLogRepository
 from iarnet.store.interfaces.apps import AppDetailsRepository, AppRepository, EventRepository
@@ -276,6 +277,10 @@ class Store(Protocol):
     @property
     def secrets(self) -> SecretRepository:
         """Encrypted secret values."""
+
+    @property
+    def secret_usage(self) -> SecretUsage:
+        """The projects and workloads in whose output a secret can appear."""
 
     def watch_changes(self) -> AsyncGenerator[ChangeBatch, None]:
         """Yield None once the watch is established, then the subjects of the writes that any process commits.

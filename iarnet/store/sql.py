@@ -47,6 +47,7 @@ from iarnet.store.role_bindings import SqlRoleBindingRepository
 from iarnet.store.rollouts import SqlRolloutRepository
 from iarnet.store.saved_files import SqlSavedFileRepository
 from iarnet.store.scheduler import SqlSchedulerRepository
+from iarnet.store.secret_usage import SqlSecretUsage
 from iarnet.store.secrets import SqlSecretRepository
 from iarnet.store.services import SqlServiceRepository
 from iarnet.store.task_files import SqlTaskFileRepository
@@ -117,6 +118,7 @@ class SqlStore:
         self.idempotency_keys = SqlIdempotencyRepository(database, clock)
         self.installation = SqlInstallationRepository(database)
         self.secrets = SqlSecretRepository(database, clock)
+        self.secret_usage = SqlSecretUsage(database)
 
     def watch_changes(self) -> AsyncGenerator[ChangeBatch, None]:
         """Watch what the database's triggers announce."""

@@ -11,7 +11,7 @@ from iarnet.models.instance import LogLine, LogQuery
 from iarnet.models.task import Task, TaskLogLine
 from iarnet.providers.base import Provider
 from iarnet.scheduling.queue.task_lifecycle import list_task_secrets
-from iarnet.secrets.base import SecretStore, extend_redactor
+from iarnet.secrets.base import SecretStore
 from iarnet.store.base import Clock
 from iarnet.store.interfaces.app_logs import AppLogRepository
 from iarnet.store.interfaces.tasks import TaskLogRepository
@@ -92,7 +92,11 @@ class TaskLogCollector:
     async def _create_redactor(self, task: Task) -> Callable[[str], str]:
         """Mask the short lines of the task's own secrets too."""
         names = [name for name in list_task_secrets(task).values() if await self._secrets.get_version(name)]
-        return extend_redactor(self._secrets.redact, [await self._secrets.get(name) for name in names])
+        if task.job:
+            await self._secrets.load_app_redactor(task.job.app)
+        return await self._secrets.get_redactor(task.project).extend(
+            [await self._secrets.get(name) for name in names]
+        )
 
 
 async def _read_new_lines(

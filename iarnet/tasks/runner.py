@@ -160,7 +160,9 @@ class TaskRunner:
             is_locked_out = provider.info.node_id and isinstance(error, Forbidden)
             if is_locked_out or (error.retryable and task.state == "running"):
                 raise
-            task = await self._decide(task, ("failed", lifecycle.adapt_error(task, self._describe_error(error))))
+            task = await self._decide(
+                task, ("failed", lifecycle.adapt_error(task, self._describe_error(task, error)))
+            )
         fault_injection.crash_if_fault_armed("task.decided")
         if lifecycle.awaits_outputs(task):
             task = await self._collect_outputs(task, provider)
@@ -357,7 +359,7 @@ class TaskRunner:
         except IarnetError as error:
             if provider.info.node_id and isinstance(error, Forbidden):  # until the owner allows remote access again
                 raise
-            outputs = lifecycle.describe_lost_outputs(self._describe_error(error))
+            outputs = lifecycle.describe_lost_outputs(self._describe_error(task, error))
         fault_injection.crash_if_fault_armed("task.collected")
         return await self.store.tasks.update(task.id, lambda current: lifecycle.record_outputs(current, outputs))
 
@@ -401,7 +403,9 @@ class TaskRunner:
         """
         self.dispatcher.pause_provider(task.attempts[-1].provider_id, error.message)
         if task.gang:
-            return await self._end(await self._decide(task, ("failed", self._describe_error(error))), is_paused=True)
+            return await self._end(
+                await self._decide(task, ("failed", self._describe_error(task, error))), is_paused=True
+            )
         return await self._requeue(task, f"Waiting for capacity: {error.message}")
 
     async def _requeue(self, task: Task, reason: str) -> Task:
@@ -429,9 +433,9 @@ class TaskRunner:
         self.dispatcher.wake()
         return ended
 
-    def _describe_error(self, error: IarnetError) -> TaskError:
-        described = TaskError.from_error(error)
-        return described.model_copy(update={key: self.secrets.redact(text) for key, text in described})
+    def _describe_error(self, task: Task, error: IarnetError) -> TaskError:
+        described, redact = TaskError.from_error(error), self.secrets.get_redactor(task.project)
+        return described.model_copy(update={key: redact(text) for key, text in described})
 
 
 async def _wait_for_first(work: list[asyncio.Task[T]], timeout_s: float) -> asyncio.Task[T] | None:

@@ -28,8 +28,9 @@ pytestmark = [pytest.mark.docker, pytest.mark.slow]
 @pytest.fixture
 async def node(client: Client, tmp_path: Path) -> AsyncIterator[OwnerNode]:
     async with open_owner(client, tmp_path) as opened:
-        ports = opened.settings.docker.model_copy(update={"publish_ports": "30600-32700"})
-        opened.settings = opened.settings.model_copy(update={"docker": ports})
+        ports = opened.settings.docker.model_copy(update={"publish_ports": "30600-32701"})
+        gateway = opened.settings.gateway.model_copy(update={"enabled": True, "https_port": 32_701})
+        opened.settings = opened.settings.model_copy(update={"docker": ports, "gateway": gateway})
         async with opened.run():
             yield opened
 
@@ -55,6 +56,11 @@ async def test_cannot_reach_or_shadow_a_service_on_the_owners_loopback(node: Own
         with pytest.raises(PortTaken):
             await scope.deploy(build_spec(ports=(PortBinding(port=80, host_port=port, host_ip="127.0.0.2"),)), {})
     assert await node.store.ledger.list_leases() == []
+
+
+async def test_cannot_publish_a_gateway_port(node: OwnerNode) -> None:
+    with pytest.raises(ProviderRefused, match="reserved for the gateway"):
+        await (await node.get_scope()).deploy(build_spec(ports=(PortBinding(port=80, host_port=32_701),)), {})
 
 
 async def test_cannot_add_a_name_server_through_dns_options(node: OwnerNode) -> None:

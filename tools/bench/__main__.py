@@ -18,6 +18,7 @@ from tools.bench import (
     console,
     crash_recovery,
     deploy_time,
+    foreign_secrets,
     gateway_failures,
     gateway_scale,
     gossip_scale,
@@ -82,6 +83,7 @@ BENCHMARKS: dict[str, Benchmark] = {
     "move_downtime": move_downtime.run,
     "kubernetes_deploy_time": kubernetes_deploy_time.run,
     "authorization": authorization.run,
+    "foreign_secrets": foreign_secrets.run,
     "console": console.run,
 }
 

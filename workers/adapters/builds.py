@@ -95,7 +95,7 @@ def create_builder(
         min_free_bytes=settings.system_reserve.storage_bytes,
         data_dir=settings.data_dir,
         limiter=BuildLimiter(address, settings),
-        redact=secrets.redact,
+        get_redactor=secrets.get_redactor,
         owner=owner,
     )
 
@@ -121,7 +121,7 @@ def create_peer_builder(
         args=builds.args,
         base_images=builds.base_images,
         timeout_s=builds.timeout_s,
-        redact=secrets.redact,
+        get_redactor=secrets.get_redactor,
     )
 
 

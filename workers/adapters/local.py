@@ -82,7 +82,7 @@ async def open_local_adapters(
     store = await open_store(settings.database_url, clock)
     stack.push_async_callback(store.aclose)
     owner = await store.installation.get_or_create_owner(f"{settings.node_name}-{token_hex(3)}")
-    secrets = EncryptedSecretStore.open(store.secrets, settings.secrets.key_file)
+    secrets = EncryptedSecretStore.open(store.secrets, settings.secrets.key_file, store.secret_usage)
     await secrets.check()
     token = data_directory.read_or_create_token(settings.token_file)
     log_buffer = LogBuffer()

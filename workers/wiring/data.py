@@ -60,7 +60,7 @@ def wire_data(node: NodeAdapters) -> Wiring:
     janitor = BackupJanitor(
         store=store, targets=targets, restorer=restorer, is_open=partial(is_run_open, node.client), clock=clock
     )
-    writer = BackupWriter(store, providers, helpers, targets, catalog, name, secrets.redact)
+    writer = BackupWriter(store, providers, helpers, targets, catalog, name, secrets)
     snapshotter = Snapshotter(
         store=store, providers=providers, helpers=helpers, writer=writer, catalog=catalog, owner=node.owner
     )

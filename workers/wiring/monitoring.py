@@ -9,8 +9,9 @@ from iarnet.monitoring.availability_recorder import AvailabilityRecorder
 from iarnet.monitoring.host_monitor import HostMonitor
 from iarnet.monitoring.log_collector import AppLogCollector
 from iarnet.monitoring.metering.record_exchange import RecordExchange
+from iarnet.monitoring.retired_secrets import RetiredSecretCollector
 from iarnet.monitoring.usage_recorder import create_traffic_recorder
-from iarnet.runtime.controllers import Controller
+from iarnet.runtime.controllers import IDLE_S, Controller
 from workers.adapters.node import NodeAdapters
 from workers.wiring.base import Wiring
 
@@ -23,7 +24,7 @@ def wire_monitoring(node: NodeAdapters) -> Wiring:
         *AvailabilityRecorder(store, node.gateways.all, clock).controllers,
     ]
     if settings.logs.interval_s:
-        logs = AppLogCollector(store, node.secrets.redact, settings.logs.max_bytes)
+        logs = AppLogCollector(store, node.secrets, settings.logs.max_bytes)
         recorders.append(logs.create_controller(node.providers, settings.logs.interval_s))
     usage = RecordExchange(store, node.network.calls, settings.node_name, clock)
     return Wiring(
@@ -41,7 +42,8 @@ def wire_monitoring(node: NodeAdapters) -> Wiring:
         ],
         watches=[watches.follow_provider],
         controllers={
-            "workers": recorders,
+            "process": [Controller("masking", node.secrets.refresh_masking, scope="process", interval_s=IDLE_S)],
+            "workers": [*recorders, RetiredSecretCollector(store, node.secrets, clock).controller],
             "recovered": _create_alert_controllers(node),
             "network": [usage.create_controller(node.network.get_node_id)],
             "api": [node.host.create_controller(store, settings.node_name, clock)],
@@ -67,5 +69,5 @@ def _create_alert_controllers(node: NodeAdapters) -> list[Controller]:
     )
     sender = NotificationSender(node.secrets, node.owner)
     dispatcher = NotificationDispatcher(store, sender, settings.node_name, clock, group_wait_s=config.group_wait_s)
-    evaluator = AlertEvaluator(store, observer, node.secrets.redact)
+    evaluator = AlertEvaluator(store, observer, node.secrets)
     return [evaluator.create_controller(config.interval_s), dispatcher.create_controller(config.interval_s / 2)]

@@ -21,7 +21,7 @@ def wire_providers(node: NodeAdapters) -> Wiring:
     """Wire builds, the operations on instances, and reconciliation."""
     store, providers, gateways, clock = node.store, node.providers, node.gateways, node.clock
     expect_events, supervisor = node.monitors.expect_events, node.supervisor
-    logs = AppLogCollector(store, node.secrets.redact, node.settings.logs.max_bytes)
+    logs = AppLogCollector(store, node.secrets, node.settings.logs.max_bytes)
     helpers = VolumeHelpers(store, providers, node.builder, node.owner, node.settings.volumes.helper_image)
     files = FileSaver(store, providers, helpers, node.settings.retention.to_policy(), clock)
     instances = InstanceActivities(

@@ -184,7 +184,8 @@ class Restorer:
 
     async def add_note(self, restore: Restore, note: str) -> None:
         """Add a warning to a restore, unless it has it."""
-        note = self.secrets.redact(note)
+        redact = await self.secrets.load_app_redactor(restore.app)
+        note = redact(note)
         await self.store.backups.update_restore(
             restore.id, lambda r: r.model_copy(update={"notes": tuple(dict.fromkeys((*r.notes, note)))})
         )

@@ -1,6 +1,6 @@
 """Writing the parts of a backup to its target."""
 
-from collections.abc import AsyncGenerator, AsyncIterable, Callable
+from collections.abc import AsyncGenerator, AsyncIterable
 from contextlib import aclosing
 from functools import reduce
 
@@ -18,6 +18,7 @@ from iarnet.models.volume_helper import HelperVolume, VolumeHelper
 from iarnet.providers.base import Providers
 from iarnet.providers.capabilities import require_exec
 from iarnet.runtime import fault_injection
+from iarnet.secrets.base import SecretStore
 from iarnet.store.base import Store
 
 
@@ -32,7 +33,7 @@ class BackupWriter:
         targets: BackupTargets,
         catalog: ResourceCatalog,
         node: str,
-        redact: Callable[[str], str],
+        secrets: SecretStore,
     ) -> None:
         self._store = store
         self._providers = providers
@@ -40,7 +41,7 @@ class BackupWriter:
         self._targets = targets
         self._catalog = catalog
         self._node = node
-        self._redact = redact
+        self._secrets = secrets
 
     async def open_target(self, backup: Backup) -> ResticRepository:
         """Open a backup's repository, and record it before anything is written there."""
@@ -69,7 +70,7 @@ class BackupWriter:
         except IarnetError as error:
             if not errors or isinstance(error, ProviderUnavailable) or backup.cause == "upgrade":
                 raise
-            reason = self._redact(" ".join(error.log[-2:]) or error.message)
+            reason = self._secrets.get_redactor(backup.project)(" ".join(error.log[-2:]) or error.message)
             await self._store.backups.update(backup.id, lambda stored: _add_fallback(stored, source, reason))
             return False
         await self._store.backups.update(backup.id, lambda stored: stored.with_parts(part))

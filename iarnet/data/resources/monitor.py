@@ -134,7 +134,8 @@ class ResourceMonitor:
         except TimeoutError:
             return f"The health check has not finished within {PROBE_TIMEOUT_S:g} s."
         except Exception as error:
-            return self.secrets.redact(str(error) or type(error).__name__)[:_MAX_MESSAGE_LENGTH]
+            redact = await self.secrets.load_app_redactor(resource.name)
+            return redact(str(error) or type(error).__name__)[:_MAX_MESSAGE_LENGTH]
         return ""
 
     async def _renew(self, allocation_id: str) -> None:

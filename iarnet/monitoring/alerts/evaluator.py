@@ -1,12 +1,11 @@
 """The loop that evaluates the alert rules and queues their notifications (decision 0217)."""
 
-from collections.abc import Callable
-
 from iarnet.monitoring.alerts.evaluation import evaluate_rules, plan_notifications
 from iarnet.monitoring.alerts.rules import RuleSet
 from iarnet.monitoring.alerts.samples import Observer
 from iarnet.runtime import fault_injection
 from iarnet.runtime.controllers import Controller
+from iarnet.secrets.base import SecretStore
 from iarnet.store.base import Store
 
 _EVENTS_PER_EVALUATION = 2000
@@ -15,10 +14,10 @@ _EVENTS_PER_EVALUATION = 2000
 class AlertEvaluator:
     """Evaluates the rules. Several nodes may do so on one store; of two concurrent results, one is discarded."""
 
-    def __init__(self, store: Store, observer: Observer, redact: Callable[[str], str]) -> None:
+    def __init__(self, store: Store, observer: Observer, secrets: SecretStore) -> None:
         self._store = store
         self._observer = observer
-        self._redact = redact
+        self._secrets = secrets
         self._has_begun = False
 
     def create_controller(self, interval_s: float) -> Controller:
@@ -33,10 +32,9 @@ class AlertEvaluator:
         state = await store.alerts.load_state()
         rules = RuleSet(await store.alerts.list_rules())
         receivers = await store.alert_receivers.list_receivers()
-        events = [
-            each.model_copy(update={"message": self._redact(each.message)})
-            for each in await store.events.list(after=state.event_id, limit=_EVENTS_PER_EVALUATION)
-        ]
+        events = await store.events.list(after=state.event_id, limit=_EVENTS_PER_EVALUATION)
+        redactors = {app: await self._secrets.load_app_redactor(app) for app in {each.app for each in events}}
+        events = [each.model_copy(update={"message": redactors[each.app](each.message)}) for each in events]
         observation = await self._observer.observe(rules, events, receivers)
         records = evaluate_rules(rules, state.records, observation)
         silences = await store.alerts.list_silences()

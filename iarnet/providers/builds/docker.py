@@ -58,7 +58,8 @@ from iarnet.providers.docker_engine.registries import (
 )
 from iarnet.runtime.ssrf_guard import NO_PRIVATE_HOSTS, HostAllowlist
 from iarnet.runtime.tracing import trace_methods
-from iarnet.secrets.base import extend_redactor
+from iarnet.secrets.base import NODE_OWNER
+from iarnet.secrets.redaction import Redactor
 from iarnet.sources.base import Downloader, RemoteSource, SourceStore, SourceTree
 
 _CACHE_NAMESPACE_ARG = "BUILDKIT_CACHE_MOUNT_NS"
@@ -99,7 +100,7 @@ class DockerBuilder:
         min_free_bytes: Free space that a new build needs on the disks of `data_dir` and of a local engine.
         data_dir: The node's data directory.
         limiter: Limits the memory, CPU and processes of the steps.
-        redact: Removes secrets from log lines and errors.
+        get_redactor: Returns the function that masks a project's secrets in log lines and errors.
         namespace: Set for `build_from` on behalf of a borrower, which gets only its own images, tags and caches.
         owner: The installation, whose retention may remove the images.
     """
@@ -124,7 +125,7 @@ class DockerBuilder:
         min_free_bytes: int = 0,
         data_dir: Path | None = None,
         limiter: BuildLimiter | None = None,
-        redact: Callable[[str], str] = str,
+        get_redactor: Callable[[str], Redactor] = lambda project: Redactor(),
         namespace: ImageNamespace | None = None,
         owner: str = "",
     ) -> None:
@@ -134,8 +135,9 @@ class DockerBuilder:
         self._credentials, self._check_pull = credentials, check_pull
         self._downloader, self._allowlist, self._frontends = downloader, allowlist, frontends
         self._network, self._args, self._base_images = network, dict(args or {}), dict(base_images or {})
-        self._ca_bundle, self._proxy, self._timeout_s, self._redact = ca_bundle, proxy, timeout_s, redact
         self._min_free_bytes, self._data_dir, self._limiter = min_free_bytes, data_dir, limiter
+        self._ca_bundle, self._proxy, self._timeout_s = ca_bundle, proxy, timeout_s
+        self._get_redactor = get_redactor
         self._locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
 
     def image_name_for(self, app: str, tree: SourceTree, build: BuildSpec) -> str:
@@ -168,7 +170,7 @@ class DockerBuilder:
     ) -> BuildResult:
         """Build the image without reading the source store. The base image of an overlay must exist."""
         started = time.monotonic()
-        log = BuildLog(on_line, redact=extend_redactor(self._redact, request.secret_values.values()))
+        log = BuildLog(on_line, redact=await self._select_redactor(request).extend(request.secret_values.values()))
         await self._build_with_timeout(request, inputs, log)
         built = await self._inspect(self._get_tag(request.image))
         if built is None:
@@ -302,9 +304,13 @@ class DockerBuilder:
                 except ProviderUnavailable:
                     raise
                 except IarnetError as error:
-                    raise build_rejected_error(request, self._redact(error.message)) from error
+                    raise build_rejected_error(request, self._select_redactor(request)(error.message)) from error
         if log.error:
             raise build_failed_error(request, log, images.unavailable, limits)
+
+    def _select_redactor(self, request: BuildRequest) -> Redactor:
+        # A borrower names a project of its own node.
+        return self._get_redactor(NODE_OWNER if self._namespace else request.project)
 
     @asynccontextmanager
     async def _downloads_image(
@@ -322,7 +328,7 @@ class DockerBuilder:
                 await self._downloader.download(sources, archive, mtime=self._clock().timestamp())
             except IarnetError as error:
                 kind = type(error) if error.retryable else BuildFailed
-                message, where = self._redact(error.message), dockerfile_location(request)
+                message, where = self._select_redactor(request)(error.message), dockerfile_location(request)
                 raise kind(message, where=where, hint=error.hint, component=request.component) from error
             archive.seek(0)
             await import_image(self._address, archive, tag=name, labels={APP_LABEL: request.app})

@@ -16,7 +16,7 @@ from iarnet.providers.builds.context import write_build_context
 from iarnet.providers.builds.errors import dockerfile_location
 from iarnet.providers.builds.inputs import open_build_inputs, split_overlay_build
 from iarnet.providers.docker_engine.registries import CredentialLookup
-from iarnet.secrets.base import extend_redactor
+from iarnet.secrets.redaction import Redactor
 from iarnet.sources.base import SourceStore
 
 
@@ -35,7 +35,7 @@ class PeerBuilder:
     args: Mapping[str, str]
     base_images: Mapping[str, str]
     timeout_s: float
-    redact: Callable[[str], str]
+    get_redactor: Callable[[str], Redactor]
 
     async def build(self, request: BuildRequest, on_line: Callable[[str], None]) -> BuildResult:
         """Build the image unless the peer has it. The timeout includes the wait for this node's other builds."""
@@ -53,7 +53,7 @@ class PeerBuilder:
                 self.sources, request, args=self.args, base_images=self.base_images
             )
             await self.build(base, on_line)
-        redact = extend_redactor(self.redact, request.secret_values.values())
+        redact = await self.get_redactor(request.project).extend(request.secret_values.values())
         try:
             async with asyncio.timeout(self.timeout_s):
                 result = await self._send_build(request, lambda line: on_line(redact(line)))

@@ -18,6 +18,7 @@ from iarnet.monitoring.alerts.delivery import MAX_ATTEMPTS, NotificationDispatch
 from iarnet.monitoring.alerts.evaluator import AlertEvaluator
 from iarnet.monitoring.alerts.samples import Observer
 from iarnet.monitoring.alerts.sender import NotificationSender
+from iarnet.secrets.encrypted_store import EncryptedSecretStore
 from iarnet.store.sql import SqlStore
 from tests.contract.store.builders import COMMIT, GIT, NAME, ManualClock, instance, spec
 
@@ -40,7 +41,11 @@ class RecordingSender(NotificationSender):
 class Node:
     def __init__(self, store: SqlStore, clock: ManualClock) -> None:
         self.store, self.clock, self.sender, self.disk_percent = store, clock, RecordingSender(), 10.0
-        self.evaluator = AlertEvaluator(store, Observer(store, "one", clock, measure_host=self._measure), str)
+        self.evaluator = AlertEvaluator(
+            store,
+            Observer(store, "one", clock, measure_host=self._measure),
+            EncryptedSecretStore(store.secrets, bytes(32)),
+        )
         self.dispatcher = NotificationDispatcher(store, self.sender, "one", clock, group_wait_s=20)
 
     async def _measure(self) -> tuple[HostInfo, HostUsage]:

@@ -139,3 +139,12 @@ async def test_polled_heads_are_forgotten_when_the_patterns_change(shop: SqlStor
     assert await environments.get_polled_heads("shop") == {"a": HEAD}
     await environments.set_policy("shop", PreviewPolicy(branches=("*",)))
     assert await environments.get_polled_heads("shop") is None
+
+
+async def test_another_project_cannot_take_the_name_of_a_preview(shop: SqlStore) -> None:
+    await shop.projects.create("red")
+    await shop.apps.create("shop-pr-12", GIT, project="red")
+    created, _ = await shop.environments.save_preview("shop", PULL_REQUEST, HEAD)
+    renewed, is_new = await shop.environments.save_preview("shop", PULL_REQUEST, "b" * 40)
+    assert created.app.startswith("shop-pr-12-")
+    assert (renewed.app, renewed.name, is_new) == (created.app, "pr-12", False)

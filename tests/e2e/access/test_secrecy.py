@@ -201,7 +201,7 @@ async def test_no_history_holds_a_credential(tmp_path: Path, docker_url: str) ->
 def test_restarted_node_still_redacts_secrets(
     running: NodeProcess, repositories: Path, engine: docker.APIClient
 ) -> None:
-    """The new process has not resolved the secrets of the running instance yet."""
+    """The new process has not resolved the secrets of the running instance yet, and one of them was replaced."""
     app = f"forgetful-{running.name}"
     source = create_leaky_app(repositories / "forgetful")
     running.api("PUT", "/api/v1/secrets/someone/given", {"value": USER_SECRET}).raise_for_status()
@@ -209,6 +209,7 @@ def test_restarted_node_still_redacts_secrets(
     running.ok("deploy", app, "--secret", "web.env.GIVEN=someone/given")
     [container] = running.instances(app).values()
     values = [environment(engine, container)["MADE"], USER_SECRET]
+    running.api("PUT", "/api/v1/secrets/someone/given", {"value": "its-successor"}).raise_for_status()
     running.kill()
     running.up()
     logs = running.ok("logs", app).out

@@ -35,18 +35,25 @@ def single_container(node: NodeProcess, app: str, component: str) -> str:
 
 
 @pytest.mark.slow
-def test_colliding_instance_names_are_rejected(running: NodeProcess, repositories: Path) -> None:
-    """`web-api` of `x` and `api` of `x-web` are both `iarnet-x-web-api-r1-0`."""
+def test_applications_with_ambiguous_names_run_side_by_side(
+    running: NodeProcess, repositories: Path, engine: docker.APIClient, docker_url: str
+) -> None:
+    """Joined with hyphens, `web-api` of `x` and `api` of `x-web` are the same."""
     first, second = f"x{running.name}", f"x{running.name}-web"
-    running.ok("deploy", application(repositories / "one", worker("web-api")).url, "--name", first)
-    before = running.instances(first)
-    refused = running.cli("--json", "deploy", application(repositories / "two", worker("api")).url, "--name", second)
-    assert refused.code != 0
-    assert "AlreadyExists" in refused.out + refused.err
-    assert running.instances(first) == before
-    assert running.instances(second) == {}
+    for app, name in ((first, "web-api"), (second, "api")):
+        running.ok(
+            "deploy", application(repositories / name, worker(name, volumes="{data: /data}")).url, "--name", app
+        )
+        written = run_in(engine, single_container(running, app, name), "sh", "-c", f"touch /data/{name}; ls /data")
+        assert written == (0, f"{name}\n")
+    assert f"iarnet-{first}-web-api-data" in list_engine_objects(docker_url, first)
+    before = single_container(running, second, "api")
+    running.ok("delete", first, "--yes", "--delete-data")
+    running.ok("deploy", second, "--set", "api.env.CHANGED=1")
+    assert (after := single_container(running, second, "api")) != before
+    assert run_in(engine, after, "ls", "/data") == (0, "api\n")
     running.ok("delete", second, "--yes", "--delete-data")
-    assert running.instances(first) == before
+    assert not list_engine_objects(docker_url, second)
 
 
 @pytest.mark.slow

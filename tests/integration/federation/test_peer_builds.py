@@ -30,6 +30,7 @@ from iarnet.providers.docker.factory import DockerOptions
 from iarnet.providers.registry import ProviderRegistry
 from iarnet.runtime.ssrf_guard import HostAllowlist
 from iarnet.secrets.encrypted_store import EncryptedSecretStore
+from iarnet.secrets.redaction import Redactor
 from tests.integration.providers.test_builder import BASE, HOST, BuildFixture, engine, shop
 from tests.support.network.members import Members, create_members
 from tests.support.providers.private_registry import PASSWORD, USERNAME, run_private_registry
@@ -180,7 +181,8 @@ async def test_downloads_on_the_owner_and_redacts_on_the_borrower(network: Netwo
     network.stack.callback(server.shutdown)
     host, digest = f"127.0.0.1:{server.server_port}", hashlib.sha256(b"downloaded").hexdigest()
     ann, _ = await network.start({"allowed_hosts": [host]})
-    ann, lines = replace(ann, redact=lambda text: text.replace("hunter2", "***")), list[str]()
+    redactor = await Redactor().extend(["hunter2"])
+    ann, lines = replace(ann, get_redactor=lambda project: redactor), list[str]()
     request = await network.request(
         f"FROM {BASE}\nARG TOKEN\nADD --checksum=sha256:{digest} http://{host}/file /file\n"
         "RUN echo $(cat /file) $TOKEN && false\n",

@@ -30,6 +30,7 @@ from iarnet.models.component import BuildSpec
 from iarnet.models.image import BuildRequest, BuildResult
 from iarnet.models.source import GitSource
 from iarnet.providers.builds.docker import DockerBuilder
+from iarnet.secrets.redaction import Redactor
 from iarnet.sources.base import Downloader
 from iarnet.sources.downloads import SourceDownloader
 from iarnet.sources.git import GitSourceStore
@@ -499,7 +500,8 @@ async def test_ca_bundle_and_proxy_apply_only_during_build(shop: BuildFixture, t
 async def test_lines_are_redacted(shop: BuildFixture) -> None:
     shop.write_file("Dockerfile", f"FROM {BASE}\nRUN echo the word is sesame; exit 1\n")
     lines: list[str] = []
-    builder = shop.builder(redact=lambda text: text.replace("sesame", "***"))
+    redactor = await Redactor().extend(["sesame"])
+    builder = shop.builder(get_redactor=lambda project: redactor)
     with pytest.raises(BuildFailed) as error:
         await shop.build(builder, lines, dockerfile="Dockerfile")
     assert "sesame" not in json.dumps([lines, error.value.details()])

@@ -271,6 +271,7 @@ async def test_wildcard_serves_hosts_without_own_domain(domains_env: DomainHarne
     await domains_env.add(SHOP, redirect_to=OTHER)
     response = await domains_env.https("any.example.org")
     assert (response.status_code, response.text) == (200, replica.name)
+    assert (await domains_env.http("deeper.any.example.org")).status_code == 404
     moved = await domains_env.http("any.example.org", "/a")
     assert moved.headers["location"] == f"https://any.example.org:{domains_env.harness.ingress.https}/a"
     assert (await domains_env.https(SHOP)).status_code == 308

@@ -144,15 +144,20 @@ async def test_fallback_port_is_kept_with_note(store: SqlStore) -> None:
     assert notes == ["web keeps its current port 20000; use --set web.publish=8080 to move it to 8080"]
 
 
-async def test_only_the_default_project_may_take_a_gateway_port(store: SqlStore) -> None:
-    await store.projects.create("blue")
-    for app, project in (("thief", "blue"), ("shop", "default")):
-        await store.apps.create(app, GitSource(url="https://example.com/a.git"), project=project)
-    ports = HostPortAllocator(
-        store.ledger, range(20_000, 20_010), PublishPolicy(gateway_ports=(8080,)), store.projects
-    )
-    with pytest.raises(PortTaken, match="in use by the gateway"):
-        await ports.allocate("thief", [component("web")], MemoryProvider(), set(), False)
-    for app, port in (("thief", 20_000), ("shop", 8080)):
+async def test_gateway_ports_are_reserved_once_the_node_is_shared(store: SqlStore) -> None:
+    policy, git = PublishPolicy(gateway_ports=(8080,)), GitSource(url="https://example.com/a.git")
+    ports = HostPortAllocator(store.ledger, range(20_000, 20_010), policy, store.projects)
+
+    async def allocate(app: str) -> int:
         found, _ = await ports.allocate(app, [component("web", "prefer")], MemoryProvider(), set(), False)
-        assert found == {"web/80/tcp": port}
+        return found["web/80/tcp"]
+
+    await store.apps.create("shop", git)
+    assert await allocate("shop") == 8080
+    await store.projects.create("blue")
+    await store.apps.create("thief", git, project="blue")
+    assert (await allocate("shop"), await allocate("thief")) == (8080, 20_000)
+    await ports.restore_claims("shop", {})
+    for app in ("thief", "shop"):
+        with pytest.raises(PortTaken, match="in use by the gateway"):
+            await ports.allocate(app, [component("web")], MemoryProvider(), set(), False)

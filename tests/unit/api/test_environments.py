@@ -115,6 +115,14 @@ async def test_a_preview_never_takes_the_traffic_of_another_project(previewed: A
     await store.domains.put(Domain(host=host, app="billing", component="web", certificate="none"))
     now = previewed.clock()
     revision = Revision(app=PREVIEW, number=1, commit=COMMIT, tree=TREE, components=(WEB,), created_at=now)
+    if host.startswith(PREVIEW):
+        await PreviewDomains(store, fail_on_certificate).apply(revision)
+        [fallback] = await store.domains.list(PREVIEW)
+        assert (fallback.host.startswith(f"{PREVIEW}-"), (await store.domains.get(host)).app) == (True, "billing")
+        await store.domains.delete(host)
+        await PreviewDomains(store, fail_on_certificate).apply(revision)
+        assert await store.domains.list(PREVIEW) == [fallback]
+        return
     with pytest.raises(AlreadyExists) as raised:
         await PreviewDomains(store, fail_on_certificate).apply(revision)
     assert "billing" not in raised.value.message

@@ -93,8 +93,9 @@ async def test_conflicts_tell_only_that_something_is_taken(
     target, foreign = {"app": OWN_APP, "component": "web"}, {"app": FOREIGN_APP, "component": "web"}
     wildcard = foreign | {"host": "*.lab.localhost", "certificate": "none"}
     (await client.post("/api/v1/communication/domains", json=wildcard)).raise_for_status()
-    for host in ("*.lab.localhost", "www.lab.localhost"):
-        assert FOREIGN not in await refuse("communication/domains", target | {"host": host}, 409)
+    (await client.post("/api/v1/communication/domains", json=wildcard | {"host": "lab.localhost"})).raise_for_status()
+    for host, status in (("*.lab.localhost", 403), ("www.lab.localhost", 409), ("lab.localhost", 409)):
+        assert FOREIGN not in await refuse("communication/domains", target | {"host": host}, status)
     for address in ("10.210.2.2", "::ffff:10.210.2.2"):
         assert FOREIGN not in await refuse("communication/endpoints", target | {"address": address}, 400)
 

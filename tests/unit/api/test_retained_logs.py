@@ -29,7 +29,7 @@ class Shop:
     def __init__(self, context: ApiContext, client: httpx.AsyncClient) -> None:
         self.context, self.client = context, client
         self.memory = cast(MemoryProvider, context.providers.get("memory"))
-        self.collector = AppLogCollector(context.store, context.secrets.redact, MIB)
+        self.collector = AppLogCollector(context.store, context.secrets, MIB)
 
     def write(self, *texts: str, name: str = WEB) -> None:
         for text in texts:

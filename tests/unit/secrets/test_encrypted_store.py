@@ -214,5 +214,7 @@ async def test_corrupted_secret_does_not_prevent_redaction_of_others(
 async def test_short_lines_of_a_secret_stay_out_of_errors(store: EncryptedSecretStore) -> None:
     await store.put("file", "[client]\npassword=CANARYpw1\n")
     await store.put("words", "correct\nhorse\n")
-    error = redact_error(InvalidInput("[client] password=CANARYpw1", log=("got correct", "horse", "end")), store)
+    error = redact_error(
+        InvalidInput("[client] password=CANARYpw1", log=("got correct", "horse", "end")), store.redact
+    )
     assert (error.message, error.log) == ("[client] ***", ("got ***end",))

@@ -77,3 +77,9 @@ async def test_nothing_of_another_project_is_used(store: Store) -> None:
     read = await read_configuration(store, "base-staging")
     assert (read.environment, read.domains) == (None, ())
     assert [each.kind for each in read.firewall_rules] == ["restrict-sources"]
+
+
+async def test_wildcard_needs_an_administrator(store: Store) -> None:
+    wildcard = CONFIGURATION.domains[0].model_copy(update={"host": "*.example.org"})
+    _, notes = await write(store, "shop", given=CONFIGURATION.model_copy(update={"domains": (wildcard,)}))
+    assert ("Only an administrator" in notes, await store.domains.list()) == (True, [])
