@@ -173,6 +173,10 @@ class ClusterImages:
     async def _describe_local(self, image: str, source: ImageSource | None) -> ImageDescription | None:
         if not is_image_name(image):
             raise ImageUnavailable(f"{image!r} is not a valid image name.", where=image, hint="Check the name.")
+        # A container runtime finds every image on its machine by a prefix of the ID, which is short enough to guess.
+        if image.startswith("sha256:"):
+            hint = "Use the name of an image from a registry."
+            raise ProviderRefused(f"{image} is an image ID, not an image name.", where=image, hint=hint)
         try:
             return await source.describe_image(image) if isinstance(source, ImagePublisher) else None
         except ProviderUnavailable:

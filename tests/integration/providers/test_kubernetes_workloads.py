@@ -8,6 +8,7 @@ from collections.abc import AsyncIterator
 from datetime import datetime
 from typing import Any
 
+import docker
 import pytest
 
 from iarnet.errors import (
@@ -438,3 +439,14 @@ async def test_object_of_another_application_with_our_name(harness: KubernetesHa
     if kind == "PersistentVolumeClaim":
         await harness.provider.release(harness.app, 1, ("web/data",))
         assert await harness.client.get(kinds.get_kind(theirs), namespace, name) == theirs
+
+
+async def test_image_on_a_cluster_node_cannot_be_run_by_its_id(harness: KubernetesHarness) -> None:
+    await harness.provider.deploy(victim := build_spec(harness))
+    node = (await get_pod(harness, victim.name))["spec"]["nodeName"]
+    provider = harness.restarted(node_selector={"kubernetes.io/hostname": node})
+    with docker.APIClient(engine_url()) as engine:
+        id = engine.inspect_image(IMAGE)["Id"]
+    for image in (id, id[: len("sha256:") + 4]):
+        with pytest.raises(ProviderRefused, match="is an image ID"):
+            await provider.deploy(build_spec(harness, "thief", image=image))
