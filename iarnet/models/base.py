@@ -30,7 +30,13 @@ class Value(BaseModel):
     """Base class of immutable, serializable models. Unknown fields are rejected, not dropped."""
 
     model_config = ConfigDict(
-        frozen=True, extra="forbid", populate_by_name=True, serialize_by_alias=True, validate_default=True
+        frozen=True,
+        extra="forbid",
+        populate_by_name=True,
+        serialize_by_alias=True,
+        validate_default=True,
+        # Infinity and NaN would be stored as null, and the document could never be read again.
+        allow_inf_nan=False,
     )
 
 

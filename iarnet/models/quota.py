@@ -58,9 +58,9 @@ class Quota(Value):
     storage_bytes: _Limit | None = None
     bandwidth_bps: _Limit | None = None
     workloads: _Limit | None = None
-    monthly_spend: Annotated[float, Field(ge=0, le=1e15, allow_inf_nan=False), STRICT_NUMBER] | None = None
+    monthly_spend: Annotated[float, Field(ge=0, le=1e15), STRICT_NUMBER] | None = None
     max_priority: Priority = 0
-    grace_period_s: Annotated[float, Field(ge=0, le=31 * 86400, allow_inf_nan=False), STRICT_NUMBER] = 60.0
+    grace_period_s: Annotated[float, Field(ge=0, le=31 * 86400), STRICT_NUMBER] = 60.0
 
     @property
     def has_limits(self) -> bool:

@@ -1,5 +1,6 @@
 """The owner's gateway as borrowers use it: a real engine, Envoy and `Lease` workflow, but no network between them."""
 
+import json
 from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack
 from dataclasses import dataclass
@@ -10,7 +11,8 @@ from typing import Any
 import pytest
 from temporalio.client import Client
 
-from iarnet.errors import GatewayRefused, InvalidInput, PayloadTooLarge, StaleEpoch
+from api.views.prometheus import render_metrics
+from iarnet.errors import GatewayRefused, GatewayUnavailable, InvalidInput, PayloadTooLarge, StaleEpoch
 from iarnet.federation.sharing.traffic import BorrowedGateways
 from iarnet.models.app_traffic import AppTraffic
 from iarnet.models.component import HealthCheck
@@ -19,7 +21,7 @@ from iarnet.models.instance import Instance
 from iarnet.models.network import Member
 from iarnet.models.peer_traffic import CONFIGURE_GATEWAY, QUERY_GATEWAY, ConfigureRequest, QueryRequest, QueryResponse
 from iarnet.models.provider import LOCAL_PROVIDER_ID
-from iarnet.models.traffic import Service
+from iarnet.models.traffic import Route, RouteBackend, Service
 from iarnet.network.base import PeerMethods
 from iarnet.store.sql import SqlStore
 from iarnet.traffic.gateway.peer import PeerGateway
@@ -170,7 +172,14 @@ async def test_hostile_configurations_are_refused_and_change_nothing(lender: Len
 
     foreign = (bob.instance.address, subnet[1], subnet[-2], "127.0.0.1", "169.254.169.254", "localhost")
     many = tuple(ann.service.model_copy(update={"port": port}) for port in range(1, 600))
+    route = Route(id="a", app="shop", component="web", to=(RouteBackend(component="web"),))
+    wide = route.model_copy(update={"cookies": {f"c{n}": "" for n in range(1000)}})
+    long = route.model_copy(update={"cookies": {"c": "x" * 100_000}})
+    target = ann.service.model_dump(include={"address", "subnet", "bridge", "component", "port"})
+    links = tuple(AppLink(rule_id=f"r{n}", source="shop", access_port=61000 + n, **target) for n in range(10))
     refusals = [
+        *((good.model_copy(update={"routes": (each,), "links": links}), "on all listeners") for each in (wide, long)),
+        (change_service(health=HealthCheck(type="http", path="/" * 3000)), "health check path"),
         *((change_endpoint(address=str(address)), "not an instance address") for address in foreign),
         (change_endpoint(revision=None), "external endpoints"),
         (change_endpoint(instance="a/../b"), "instance names"),
@@ -201,3 +210,28 @@ async def test_hostile_configurations_are_refused_and_change_nothing(lender: Len
         await ann.configure(AppTraffic(), epoch=1, version=5000)
     await ann.configure(AppTraffic(), epoch=2, version=999)
     assert await ann.is_served(), "a configuration that arrives late is ignored"
+
+
+async def test_configuration_that_could_not_be_read_again_is_not_stored(lender: Lender) -> None:
+    traffic = AppTraffic(services=(lender.ann.service.model_copy(update={"health": HealthCheck()}),))
+    valid = ConfigureRequest(app="shop", provider_id="owner", epoch=1, version=100, traffic=traffic).model_dump_json()
+    for infinity in ("Infinity", "1e999", '"inf"'):
+        payload = valid.replace('"start_period_s":120.0', f'"start_period_s":{infinity}')
+        with pytest.raises(InvalidInput, match="finite"):
+            await lender.ann.call(CONFIGURE_GATEWAY, payload.encode())
+    assert len(await lender.node.store.traffic.list_app_traffic(LOCAL_PROVIDER_ID)) == 2
+
+
+async def test_replies_of_a_hostile_owner_are_bounded(lender: Lender) -> None:
+    def connect(**reply: object) -> PeerGateway:
+        async def lie(method: str, payload: bytes, timeout_s: float) -> bytes:
+            return json.dumps(reply).encode()
+
+        return PeerGateway(lender.ann.store, "owner", lie)
+
+    for count in (10**400, str(10**400)):
+        gateway = connect(stats=[{"app": "shop", "component": "web", "errors_total": count}])
+        with pytest.raises(GatewayUnavailable, match="invalid reply"):
+            render_metrics(await gateway.traffic_stats(), up=True)
+    name = lender.ann.service.name
+    assert await connect(bind_errors={name: "\x1b[2J"}).service_bind_errors() == {name: "?[2J"}

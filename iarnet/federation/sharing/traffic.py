@@ -54,6 +54,10 @@ Request = TypeVar("Request", bound=Value)
 _PORT_HOLDER = "@gateway"
 _MAX_SERVICES = 512
 _MAX_ROUTES = 256
+# Each takes about 3 kB in the gateway that the owner's applications use too.
+_MAX_ROUTE_ENTRIES = 10_000
+_CHARS_PER_ROUTE_ENTRY = 100
+_MAX_HEALTH_PATH_CHARS = 2049
 _MAX_SOURCES = 4096
 _MAX_TARGETS = 4096
 _MAX_PARTICIPANTS = 64
@@ -245,6 +249,8 @@ def _find_limit_violations(traffic: AppTraffic) -> Iterator[str]:
         yield f"more than {_MAX_SOURCES} allowed sources on all ports together"
     if len(traffic.routes) > _MAX_ROUTES:
         yield f"more than {_MAX_ROUTES} routes"
+    if _count_route_entries(traffic) > _MAX_ROUTE_ENTRIES:
+        yield f"routes with more than {_MAX_ROUTE_ENTRIES} conditions and backends on all listeners together"
     if traffic.tunnels and len(traffic.tunnels.participants) > _MAX_PARTICIPANTS:
         yield f"an application on more than {_MAX_PARTICIPANTS} providers"
     undeclared = {(e.component, p.port, p.protocol) for e in traffic.all_endpoints for p in e.undeclared_ports}
@@ -254,6 +260,8 @@ def _find_limit_violations(traffic: AppTraffic) -> Iterator[str]:
     checks = [service.health for service in traffic.services if service.health]
     if not all(_MIN_DURATION_S <= value <= _MAX_DURATION_S for c in checks for value in (c.interval_s, c.timeout_s)):
         yield f"a health check whose interval or timeout is below {_MIN_DURATION_S:g} s or above a week"
+    if any(len(check.path) > _MAX_HEALTH_PATH_CHARS for check in checks):  # it is copied for each endpoint
+        yield f"a health check path of more than {_MAX_HEALTH_PATH_CHARS} characters"
     if not all((route.timeout_s or 0) <= _MAX_DURATION_S for route in traffic.routes):
         yield "a route timeout of more than a week"
     if any(endpoint.revision is None for endpoint in traffic.all_endpoints):
@@ -263,6 +271,17 @@ def _find_limit_violations(traffic: AppTraffic) -> Iterator[str]:
         yield "invalid or repeated instance names"
     if len({(s.component, s.port, s.transport) for s in traffic.services}) < len(traffic.services):
         yield "repeated services"
+
+
+def _count_route_entries(traffic: AppTraffic) -> int:
+    """Count the conditions and backends of all routes, long ones several times, for each listener that has a copy."""
+    links, count = Counter(link.component for link in traffic.links), 0
+    for route in traffic.routes:
+        entries = sum(map(len, (route.to, route.hosts, route.headers, route.cookies)))
+        entries += len(route.model_dump_json(exclude_defaults=True)) // _CHARS_PER_ROUTE_ENTRY
+        # A port has an internal listener, and may have a published one.
+        count += entries * (2 + links[route.component])
+    return count
 
 
 def _localize(request: ConfigureRequest, lease: PeerLease) -> AppTraffic:

@@ -78,7 +78,7 @@ def decode_arguments(kind: type[Arguments], payload: bytes) -> Arguments:
         raise PayloadTooLarge(message, where="payload", hint="Make the component's files and variables smaller.")
     try:
         arguments = kind.model_validate_json(payload or b"{}")
-        _check_numbers(from_json(payload or b"{}", allow_inf_nan=False))
+        _check_numbers(arguments)
     except ValueError as error:
         raise InvalidInput(
             f"The payload is invalid: {_describe_problem(error)}.", where="payload", hint=_VERSION_HINT
@@ -108,15 +108,20 @@ def decode_reply(kind: Any, reply: bytes, provider_id: str, *, verbatim: bool = 
         document = from_json(reply, allow_inf_nan=False)
         if not isinstance(document, dict) or not document.keys() & {"result", "error"}:
             raise ValueError("it has neither a result nor an error")
-        _check_numbers(document)
         if "error" not in document:
-            result = document["result"] if verbatim else _clean_text(document["result"])
-            return _get_adapter(kind).validate_python(result, extra="ignore")
+            return validate_result(kind, document["result"], verbatim=verbatim)
         failure = _Failure.model_validate(_clean_text(document["error"]), extra="ignore")
     except ValueError as error:
         raise invalid_reply_error(provider_id, _describe_problem(error)) from None
     details = failure.model_dump() | {"log": failure.log[-_MAX_LOG_LINES:]}
     raise translate_error(error_from_details(details), provider_id)
+
+
+def validate_result(kind: Any, document: JsonValue, *, verbatim: bool = False) -> Any:
+    """Return an owner's result as the type `kind`, with bounded numbers and text. Raises `ValueError`."""
+    result = _get_adapter(kind).validate_python(document if verbatim else _clean_text(document), extra="ignore")
+    _check_numbers(result)
+    return result
 
 
 def translate_error(error: IarnetError, provider_id: str) -> IarnetError:
@@ -146,11 +151,12 @@ def _get_adapter(kind: Any) -> TypeAdapter[Any]:
     return TypeAdapter(kind)
 
 
-def _check_numbers(value: JsonValue) -> None:
-    if isinstance(value, dict | list):
-        for each in value.values() if isinstance(value, dict) else value:
+def _check_numbers(value: object) -> None:
+    """Check a value after its validation, which also makes numbers from strings."""
+    if isinstance(value, Value | dict | list | tuple):
+        for each in value.items() if isinstance(value, dict) else value:
             _check_numbers(each)
-    elif isinstance(value, int | float) and abs(value) > _MAX_NUMBER:
+    elif isinstance(value, int | float) and not abs(value) <= _MAX_NUMBER:
         raise ValueError("a number is too large")
 
 

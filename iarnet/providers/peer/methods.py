@@ -123,7 +123,7 @@ class PreemptArguments(TaskArguments):
 class HoldArguments(InstanceArguments):
     """An allocation, and how long from now it is to last. Zero releases it."""
 
-    duration_s: float = Field(ge=0, allow_inf_nan=False)
+    duration_s: float = Field(ge=0)
 
 
 class FreezeArguments(InstanceArguments):

@@ -5,9 +5,9 @@ The owner's side is `iarnet.federation.sharing.traffic`.
 
 import asyncio
 from collections.abc import Awaitable, Callable, Collection
-from typing import TypeVar
+from typing import TypeVar, cast
 
-from pydantic import ValidationError
+from pydantic_core import from_json
 
 from iarnet.errors import (
     BadRequest,
@@ -32,6 +32,7 @@ from iarnet.models.peer_traffic import (
 )
 from iarnet.models.traffic import CircuitBreakerStatus, EndpointLoad, ServiceTraffic
 from iarnet.models.tunnels import TunnelGateway
+from iarnet.providers.peer.codec import validate_result
 from iarnet.store.base import Store
 from iarnet.traffic.gateway.mesh import GatewayMesh
 from iarnet.traffic.gateway.stored_gateway import StoredGateway
@@ -155,10 +156,11 @@ class PeerGateway(StoredGateway):
         where, hint = self._provider_id, "See `iarnet peers ls`."
         try:
             async with asyncio.timeout(timeout_s):
-                return kind.model_validate_json(await self._call(method, payload, timeout_s))
+                reply = await self._call(method, payload, timeout_s)
+            return cast(Response, validate_result(kind, from_json(reply)))
         except TimeoutError:
             raise GatewayUnavailable(f"The gateway of {where} does not respond.", where=where, hint=hint) from None
-        except ValidationError:
+        except ValueError:
             raise GatewayUnavailable(
                 f"The gateway of {where} sent an invalid reply.", where=where, hint=hint
             ) from None

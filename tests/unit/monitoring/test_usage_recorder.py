@@ -1,5 +1,3 @@
-import math
-
 import pytest
 
 from iarnet.models.provider import ProviderInfo, UsageSample
@@ -66,7 +64,7 @@ async def test_invented_instances_and_impossible_values_are_dropped(measure):
 
 
 def test_traffic_of_routes_is_not_counted_twice():
-    recent = RecentTraffic(over_s=60, requests_per_s=2, mean_s=math.nan, p95_s=0.5)
+    recent = RecentTraffic(over_s=60, requests_per_s=2, mean_s=-1, p95_s=0.5)
     stats = [ServiceTraffic(app="shop", component="web", route=route, recent=recent) for route in ("", "canary")]
     readings = list_traffic_readings([*stats, ServiceTraffic(app="shop", component="db")])
     assert [each.usage for each in readings] == [Usage(requests_per_s=2, p95_s=0.5)]

@@ -102,7 +102,7 @@ def test_declared_build_arg_gets_variable_value() -> None:
         ("interval_s", 0.001, 1, "interval is out of range; using 1s"),
         ("interval_s", 1e300, 86_400, "interval is out of range; using 86400s"),
         ("timeout_s", 1e-9, 0.1, "timeout is out of range; using 0.1s"),
-        ("start_period_s", float("inf"), 86_400, "start_period is out of range; using 86400s"),
+        ("start_period_s", 1e300, 86_400, "start_period is out of range; using 86400s"),
         ("retries", 2**40, 10_000, "retries is out of range; using 10000"),
     ],
 )
