@@ -1,15 +1,17 @@
 """Routes with which users sign in and out. The bodies are described in `api.schemas.auth`."""
 
+import html
 from typing import Annotated
 from urllib.parse import urlsplit
 
 from fastapi import APIRouter, Depends, Query, Request, Response
-from fastapi.responses import RedirectResponse
+from fastapi.responses import HTMLResponse, RedirectResponse
 
 from api.audit import LOGIN_ACTION, audit_sign_in
 from api.context import ApiContext
 from api.deps import ContextDep
 from api.errors import error_responses
+from api.middleware.auth import DEFAULT_PORTS
 from api.permissions import PUBLIC, PrincipalDep, require
 from api.schemas.auth import (
     Caller,
@@ -23,13 +25,26 @@ from api.schemas.auth import (
     SignInMethods,
     TokenPair,
 )
-from iarnet.access.identity.single_sign_on import SingleSignOn
+from iarnet.access.identity.single_sign_on import CONSOLE_CALLBACK_PATH, SingleSignOn
 from iarnet.access.identity.verifier import UserPrincipal
 from iarnet.config.auth import OIDC_CALLBACK_PATH
-from iarnet.errors import Conflict, IdentityProviderError, NotFound
+from iarnet.errors import Conflict, Forbidden, IdentityProviderError, NotFound
 
 _PREFIX = "/api/auth"
 _NO_STORE = {"Cache-Control": "no-store"}
+_CONFIRMATION_PAGE = """<!doctype html>
+<html lang="en">
+<meta charset="utf-8">
+<meta name="color-scheme" content="light dark">
+<link rel="icon" href="data:,">
+<title>IARNet</title>
+<body style="font: 16px/1.5 system-ui, sans-serif; max-width: 32rem; margin: 20vh auto">
+<h1>Sign in on the command line?</h1>
+<p>A program on this computer will get full access to your IARNet account. Continue only if you have just run
+<code>iarnet login --sso</code> yourself. If a message or a website led you here, close this page.</p>
+<p><a href="{url}">Sign in on the command line</a></p>
+"""
+_CONFIRMATION_POLICY = "default-src 'none'; style-src 'unsafe-inline'; img-src data:; frame-ancestors 'none'"
 _CallbackParameter = Annotated[str, Query(max_length=4096)]
 
 
@@ -109,16 +124,32 @@ async def start_single_sign_on(body: OidcStartBody, request: Request, context: C
     # Both headers have been checked. Behind a proxy that ends TLS, only `Origin` has the right scheme.
     parts = urlsplit(request.headers.get("origin") or str(request.base_url))
     callback_url = f"{parts.scheme}://{parts.netloc}{OIDC_CALLBACK_PATH}"
-    url, verifier = await _require_provider(context).start(callback_url, body.loopback_port)
+    provider, default_port = _require_provider(context), DEFAULT_PORTS[parts.scheme]
+    own_port = request.scope["server"][1] or default_port
+    is_own_port = parts.netloc.endswith(f":{own_port}") or (parts.netloc, default_port) == (
+        parts.hostname,
+        str(own_port),
+    )
+    # Providers accept any port of a loopback address (RFC 8252, section 7.3), including a deployed application's.
+    is_loopback = (parts.hostname or "").rstrip(".") in ("localhost", "127.0.0.1", "::1")
+    if is_loopback and not is_own_port and not context.auth.oidc.redirect_url:
+        hint = "Use the node's own port, or ask an administrator to set `auth.oidc.redirect_url`."
+        raise Forbidden("Single sign-on cannot return to another port of this machine.", where="Host", hint=hint)
+    url, verifier = await provider.start(callback_url, body.loopback_port)
     return OidcStart(authorization_url=url, verifier=verifier)
 
 
 @router.get(OIDC_CALLBACK_PATH.removeprefix(_PREFIX), include_in_schema=False, dependencies=[PUBLIC])
 async def return_from_provider(
     context: ContextDep, state: _CallbackParameter = "", code: _CallbackParameter = "", error: _CallbackParameter = ""
-) -> RedirectResponse:
+) -> Response:
     """Send the browser on to the client that started the sign-in."""
-    return RedirectResponse(await _require_provider(context).build_return_url(state, code, error), 303, _NO_STORE)
+    url = await _require_provider(context).build_return_url(state, code, error)
+    if url.startswith(CONSOLE_CALLBACK_PATH) or error or not code:
+        return RedirectResponse(url, 303, _NO_STORE)
+    # Any local program can listen on loopback, so that sign-in must not complete unnoticed (RFC 8252, section 8.6).
+    headers = _NO_STORE | {"Content-Security-Policy": _CONFIRMATION_POLICY}
+    return HTMLResponse(_CONFIRMATION_PAGE.format(url=html.escape(url)), headers=headers)
 
 
 @router.post(

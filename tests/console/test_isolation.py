@@ -10,6 +10,7 @@ from playwright.sync_api import Browser, Page, expect
 from tests.support.console.browser import TIMEOUT_MS
 from tests.support.node import busybox
 from tests.support.node.harness import HTTP, NodeProcess, until
+from tests.support.users import add_user_over_http
 
 pytestmark = pytest.mark.slow
 
@@ -108,3 +109,18 @@ def test_link_with_a_wrong_token_does_not_sign_the_user_out(tabs: Tabs, node: No
         tabs.hostile.evaluate("(url) => { location = url; }", f"{node.url}/ui/#token=wrong")
     expect(tabs.hostile.get_by_role("navigation", name="Main")).to_be_visible()
     assert node.token in tabs.hostile.evaluate(READ_STORAGE)
+
+
+@pytest.mark.parametrize("accepts", [False, True])
+def test_link_switches_the_account_only_after_a_confirmation(page: Page, node: NodeProcess, accepts: bool) -> None:
+    token = add_user_over_http(node.url, node.token, "mallory", "viewer")
+    expect(page.get_by_role("navigation", name="Main")).to_be_visible()
+    page.on("dialog", lambda dialog: dialog.accept() if accepts else dialog.dismiss())
+    with page.expect_event("dialog", lambda dialog: "signs you in as mallory" in dialog.message):
+        page.goto(f"/ui/#token={token}")
+    if accepts:
+        expect(page.get_by_role("button", name="Account: mallory")).to_be_visible()
+    page.reload()
+    assert (token if accepts else node.token) in page.evaluate(READ_STORAGE)
+    page.close()
+    node.api("DELETE", "/api/v1/users/mallory").raise_for_status()

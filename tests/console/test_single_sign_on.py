@@ -100,7 +100,8 @@ def test_cli_signs_in_through_the_browser(
         try:
             assert login.stderr
             url = next(line.strip() for line in login.stderr if line.startswith("http"))
-            choose_account(open_page(url, node=node, signed_in=False), "u2")
+            choose_account(page := open_page(url, node=node, signed_in=False), "u2")
+            page.get_by_role("link", name="Sign in on the command line").click()
             assert login.wait(120) == 0, login.stderr.read()
         finally:
             login.kill()

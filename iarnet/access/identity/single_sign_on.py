@@ -57,8 +57,6 @@ class SingleSignOn:
             nonce=nonce,
             code_challenge=challenge,
             code_challenge_method="S256",
-            # Any local program can listen on loopback, so that sign-in must not complete unnoticed (RFC 8252, 8.6).
-            **({"prompt": "login"} if loopback_port else {}),
         )
         return url, verifier
 

@@ -1,6 +1,7 @@
 """A real OpenID Connect provider for tests: the certified `oidc-provider` package, which `provider.js` configures."""
 
 import json
+import re
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -54,3 +55,9 @@ def run_oidc_provider(directory: Path) -> Iterator[OidcProvider]:
             yield OidcProvider(issuer, accounts)
         finally:
             process.kill()
+
+
+def read_confirmation_link(page: httpx.Response) -> str:
+    """Return the link with which a user confirms that the CLI may have the session."""
+    (link,) = re.findall(r'<a href="([^"]+)"', page.raise_for_status().text)
+    return str(link)

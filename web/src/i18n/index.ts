@@ -44,12 +44,14 @@ export function defineMessages<T extends Messages>(namespace: string, en: T, zh:
   translator.addResourceBundle("zh", namespace, zh);
   return function useT(): Translate<T> {
     const lng = useLanguage();
-    return useMemo(
-      () => (key, values) =>
-        translator.t(key as string, { replace: values, count: values?.count as number, lng, ns: namespace }),
-      [lng],
-    );
+    return useMemo(() => getTranslate<T>(namespace, lng), [lng]);
   };
+}
+
+/** Return a `t` function for code outside components, given the namespace of the messages `T`. */
+export function getTranslate<T>(namespace: string, lng = getLanguage()): Translate<T> {
+  return (key, values) =>
+    translator.t(key as string, { replace: values, count: values?.count as number, lng, ns: namespace });
 }
 
 /** Apply the chosen language, now and whenever it changes. */

@@ -11,6 +11,7 @@ import {
 } from "@/api/token";
 import { publicApi, unwrap } from "@/api/transport";
 import { createStore } from "@/lib/store";
+import { getT } from "./locales";
 
 const CALLBACK_PATH = "/ui/sign-in/callback";
 const ATTEMPT_KEY = "iarnet.single-sign-on";
@@ -26,8 +27,7 @@ export function watchSignInLinks(): void {
     const linked = readLinkedToken(location.hash);
     if (!linked) return;
     history.replaceState(history.state, "", location.pathname + location.search);
-    // Any page can link here, so a wrong token must not end the current session.
-    if (token.get()) signInWithToken(linked).catch(() => undefined);
+    if (token.get()) switchAccount(linked).catch(() => undefined);
     else if (isWellFormedToken(linked)) token.set(linked);
     else signOutReason.set("rejected");
   };
@@ -69,6 +69,15 @@ export function signOut(): void {
   revokeSession();
   singleSignOn.set({ state: "idle" });
   forgetTokens();
+}
+
+/** Any page can link here, with a wrong token or with that of an account whose secrets its author can read. */
+async function switchAccount(linked: string): Promise<void> {
+  if (linked === token.get() || !isWellFormedToken(linked)) return;
+  const headers = { Authorization: `Bearer ${linked}` };
+  const { name, credential } = await unwrap(publicApi.GET("/api/auth/me", { headers }));
+  // Whoever has the node's token can already read everything.
+  if (credential === "node" || confirm(getT()("signIn.switchAccount", { name }))) await signInWithToken(linked);
 }
 
 function revokeSession(): void {

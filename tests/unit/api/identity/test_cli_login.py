@@ -30,7 +30,7 @@ from iarnet.models.audit import AuditFilter
 from iarnet.runtime.address_file import publish_address
 from tests.contract.store.builders import ManualClock
 from tests.support.cli import app as program
-from tests.support.oidc_provider import CLIENT_ID, CLIENT_SECRET, run_oidc_provider
+from tests.support.oidc_provider import CLIENT_ID, CLIENT_SECRET, read_confirmation_link, run_oidc_provider
 from tests.support.users import PASSWORD
 from tests.unit.api.conftest import TOKEN
 from tests.unit.api.identity.conftest import ADMIN, Clock, is_accepted
@@ -246,7 +246,8 @@ async def test_single_sign_on(cli: Cli, app: FastAPI, tmp_path: Path, monkeypatc
         provider.set_account("u1", preferred_username="ada")
 
         def browse(subject: str, url: str) -> None:
-            httpx.get(provider.sign_in(url, subject), follow_redirects=True, timeout=60, trust_env=False)
+            page = httpx.get(provider.sign_in(url, subject), timeout=60, trust_env=False)
+            httpx.get(page.headers.get("location") or read_confirmation_link(page), timeout=60, trust_env=False)
 
         monkeypatch.setattr("webbrowser.open", partial(browse, "stranger"))
         assert "access_denied" in (await cli.call("login", cli.url, "--sso")).stderr

@@ -11,7 +11,13 @@ from fastapi import FastAPI
 
 from api.context import ApiContext
 from iarnet.config.auth import AuthSettings
-from tests.support.oidc_provider import CLIENT_ID, CLIENT_SECRET, OidcProvider, run_oidc_provider
+from tests.support.oidc_provider import (
+    CLIENT_ID,
+    CLIENT_SECRET,
+    OidcProvider,
+    read_confirmation_link,
+    run_oidc_provider,
+)
 from tests.support.users import add_user, bearer
 from tests.unit.api.identity.conftest import ADMIN, Clock, is_accepted
 
@@ -119,12 +125,12 @@ async def test_disabled_user_cannot_sign_in(api: httpx.AsyncClient, authorize: A
     assert (await finish(api, await authorize())).status_code == 401
 
 
-async def test_public_client_returns_to_loopback(
+async def test_public_client_returns_to_loopback_only_after_a_confirmation(
     api: httpx.AsyncClient, provider: OidcProvider, configure: Callable[..., None]
 ) -> None:
     configure(client_id="public", client_secret=None)
     started = (await api.post("/api/auth/oidc/start", json={"loopback_port": 49152})).json()
-    returned = urlsplit((await api.get(provider.sign_in(started["authorization_url"], "u1"))).headers["location"])
+    returned = urlsplit(read_confirmation_link(await api.get(provider.sign_in(started["authorization_url"], "u1"))))
     assert returned[:3] == ("http", "127.0.0.1:49152", "/callback")
     assert (await describe(api, dict(parse_qsl(returned.query), verifier=started["verifier"])))["name"] == "oidc:ada"
 
@@ -138,3 +144,13 @@ async def test_wrong_settings_are_reported(
     for issuer, reason in ((f"{provider.issuer}/", "its issuer is"), ("http://127.0.0.1:1", "ConnectError")):
         configure(issuer=issuer)
         assert reason in (await api.post("/api/auth/oidc/start", json={})).json()["detail"]
+
+
+@pytest.mark.parametrize("host", ["localhost:30001", "127.0.0.1:30001", "[::1]:30001"])
+async def test_code_is_not_sent_to_another_loopback_port(
+    api: httpx.AsyncClient, configure: Callable[..., None], host: str
+) -> None:
+    assert (await api.post("/api/auth/oidc/start", json={}, headers={"Host": host})).status_code == 403
+    configure(redirect_url=(url := "http://localhost:9000/api/auth/oidc/callback"))
+    started = (await api.post("/api/auth/oidc/start", json={}, headers={"Host": host})).json()
+    assert httpx.URL(started["authorization_url"]).params["redirect_uri"] == url
