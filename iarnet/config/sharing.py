@@ -45,7 +45,8 @@ class SharingSettings(Value):
         description="build images for peers; their steps share the limits in `builds` with this node's own",
     )
     processes: bool = Field(
-        default=False, description="run process tasks for peers, in a sandbox without a network; needs bubblewrap"
+        default=False,
+        description="run process tasks for peers, in a sandbox without a network; needs bubblewrap and cgroups",
     )
     vms: bool = Field(default=False, description="run virtual machine tasks for peers")
     concurrent_builds: int = Field(default=2, ge=1, description="builds that each peer may run at a time")

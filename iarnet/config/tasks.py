@@ -51,6 +51,12 @@ class VmTaskSettings(Value):
     max_image_bytes: SizeBytes = Field(
         default=10 * GIB, ge=MIB, alias="max_image_size", description="largest disk image that is downloaded"
     )
+    max_cache_bytes: SizeBytes = Field(
+        default=20 * GIB,
+        ge=MIB,
+        alias="max_cache_size",
+        description="total size of downloaded disk images, beyond which the least recently used are deleted",
+    )
     download_timeout_s: Seconds = Field(
         default=1800.0, ge=1, le=86400, alias="download_timeout", description="time limit of a disk image's download"
     )

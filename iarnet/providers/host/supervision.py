@@ -12,6 +12,8 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import NamedTuple
 
+from pydantic import ConfigDict
+
 from iarnet.errors import ProviderRefused
 from iarnet.models.base import Value
 from iarnet.models.container import DEFAULT_STOP_GRACE_PERIOD_S
@@ -38,22 +40,26 @@ class Launch(Value):
         uid: The user and group ID to run as, with the supplementary `groups`. Null keeps the node's.
         cgroups: The cgroup directories to join. `oom_file` counts their OOM kills.
         rlimits: Resource limits by their names in `resource`, such as `RLIMIT_DATA`.
+        seccomp: A BPF program that filters the system calls.
         measured_memory_bytes: Unless zero, the program is killed when its processes together use more.
         wrapper_depth: How many generations of processes only wrap the program, and so get no SIGTERM.
         startup_timeout_s: Unless zero, the program is killed if `startup_file` still holds only zeros by then.
         log_bytes: The size of a log segment. The last two are kept.
     """
 
+    model_config = ConfigDict(ser_json_bytes="hex")
+
     argv: tuple[str, ...]
     env: dict[str, str] = {}
     cwd: str = "/"
-    files: dict[str, str] = {}
+    files: dict[str, bytes] = {}
     descriptors: tuple[int, ...] = ()
     uid: int | None = None
     groups: tuple[int, ...] = ()
     cgroups: tuple[str, ...] = ()
     oom_file: str = ""
     rlimits: dict[str, int] = {}
+    seccomp: bytes = b""
     nice: int = 0
     measured_memory_bytes: int = 0
     wrapper_depth: int = 0

@@ -11,6 +11,7 @@ import os
 import resource
 import select
 import signal
+import struct
 import subprocess
 import sys
 import time
@@ -24,6 +25,7 @@ LOG_PREFIX = "log."
 """Log segments are numbered from 0. Each line is `{microseconds since the epoch} {o|e} {text}`."""
 
 _PR_SET_PDEATHSIG, _PR_SET_CHILD_SUBREAPER, _PR_SET_NO_NEW_PRIVS = 1, 36, 38
+_PR_SET_SECCOMP, _SECCOMP_MODE_FILTER, _BPF_INSTRUCTION_BYTES = 22, 2, 8
 _MAX_LINE_BYTES = 16 * 1024
 _TICK_S = 0.5
 _STOP_TICK_S = 0.02
@@ -111,7 +113,7 @@ class _Supervisor:
         argv = list(launch["argv"])
         for placeholder, content in launch["files"].items():
             files.append(os.memfd_create("iarnet"))
-            os.pwrite(files[-1], content.encode(), 0)
+            os.pwrite(files[-1], bytes.fromhex(content), 0)
             argv[argv.index(placeholder)] = str(files[-1])
         (stdout, stdout_writer), (stderr, stderr_writer) = os.pipe(), os.pipe()
         self._streams = {stdout: b"o", stderr: b"e"}
@@ -152,6 +154,8 @@ class _Supervisor:
         _drop_capabilities()
         _call_prctl(_PR_SET_NO_NEW_PRIVS, 1)
         _call_prctl(_PR_SET_PDEATHSIG, signal.SIGKILL)
+        if launch["seccomp"]:
+            _load_seccomp_filter(bytes.fromhex(launch["seccomp"]))
 
     def _wait(self, pid: int) -> int:
         """Copy the output and obey the limits until the program exits. Return its exit code as a shell would."""
@@ -309,8 +313,16 @@ def _drop_capabilities() -> None:
     _check_call(ctypes.CDLL(None, use_errno=True).capset((ctypes.c_uint32 * 2)(version_3), (ctypes.c_uint32 * 6)()))
 
 
-def _call_prctl(option: int, value: int) -> None:
-    _check_call(ctypes.CDLL(None, use_errno=True).prctl(option, *map(ctypes.c_ulong, (value, 0, 0, 0))))
+def _load_seccomp_filter(program: bytes) -> None:
+    """Pass a BPF program to the kernel as a `struct sock_fprog`. See seccomp(2)."""
+    instructions = ctypes.create_string_buffer(program)
+    fields = struct.pack("HP", len(program) // _BPF_INSTRUCTION_BYTES, ctypes.addressof(instructions))
+    header = ctypes.create_string_buffer(fields)
+    _call_prctl(_PR_SET_SECCOMP, _SECCOMP_MODE_FILTER, ctypes.addressof(header))
+
+
+def _call_prctl(option: int, value: int, address: int = 0) -> None:
+    _check_call(ctypes.CDLL(None, use_errno=True).prctl(option, *map(ctypes.c_ulong, (value, address, 0, 0))))
 
 
 def _check_call(result: int) -> None:

@@ -11,6 +11,7 @@ from iarnet.errors import PrerequisiteMissing
 from iarnet.providers.host.cgroups import Cgroups, find_cgroups
 from iarnet.providers.process.options import ProcessOptions
 from iarnet.providers.process.sandbox import build_sandbox_options, list_system_mounts
+from iarnet.providers.process.seccomp import compile_filter
 
 TASK_UIDS = range(0x7000_0000, 0x7800_0000)
 """The user IDs of tasks, from a range that https://systemd.io/UIDS-GIDS/ lists as unused."""
@@ -55,6 +56,11 @@ def detect_isolation(options: ProcessOptions) -> Isolation:
         raise _unavailable_error("They need Linux.", "Use container tasks.")
     if missing := next((path for path in options.read_only_paths if not os.path.exists(path)), None):
         raise _unavailable_error(f"{missing} does not exist.", "Correct tasks.process.read_only_paths.")
+    try:
+        compile_filter()
+    except OSError as error:
+        hint = "Install libseccomp 2.5 or later, for example with `apt-get install libseccomp2`."
+        raise _unavailable_error(f"Their system call filter cannot be compiled: {error}", hint) from error
     is_root = os.geteuid() == 0
     if is_root and (failure := _run_as_task(["true"])):
         problem = f"The node cannot switch to the user ID {TASK_UIDS[0]}: {failure}"

@@ -31,6 +31,7 @@ from iarnet.providers.process import sandbox
 from iarnet.providers.process.isolation import SEARCH_PATH, TASK_UIDS, Isolation
 from iarnet.providers.process.options import ProcessOptions
 from iarnet.providers.process.sandbox import Mount
+from iarnet.providers.process.seccomp import compile_filter
 
 PROCESS_CAPABILITIES = HOST_CAPABILITIES.model_copy(
     update={"workloads": ("process",), "disk_limit": "measured", "task_files": True}
@@ -39,7 +40,7 @@ PROCESS_CAPABILITIES = HOST_CAPABILITIES.model_copy(
 _WRITABLE = {"work": "/work", "tmp": "/tmp", "shm": "/dev/shm", "output": "/iarnet/output"}
 """The directories in `data`, and their paths in a sandbox."""
 _INPUT = "/iarnet/input"
-_ARGUMENTS = "{arguments}"
+_ARGUMENTS, _FILTER = "{arguments}", "{filter}"
 _UNCAPPED_NICE = 10
 _CHUNK_BYTES = 256 * 1024
 
@@ -78,6 +79,11 @@ class ProcessProvider(HostProvider):
         if self._is_borrowed and not self._isolation.bubblewrap:
             message = "The processes of other members run only in a sandbox, and this node has none."
             raise ProviderRefused(message, where=self.info.id, hint="Ask its operator to install bubblewrap.")
+        # Measuring a process misses the memory that it keeps in anonymous files, pipes and sockets.
+        if self._is_borrowed and not self._isolation.cgroups:
+            message = "The processes of other members run only in a cgroup, and this node cannot create one."
+            hint = "Ask its operator to delegate a cgroup to the node; see docs/how-to/start-at-boot.md."
+            raise ProviderRefused(message, where=self.info.id, hint=hint)
         record, cgroups = await super().create_record(spec), self._isolation.cgroups
         while os.path.lexists(files := self._options.work_dir.absolute() / str(choice(TASK_UIDS))):
             pass
@@ -175,16 +181,18 @@ class ProcessProvider(HostProvider):
         launch = Launch(argv=command, uid=self._get_uid(record), log_bytes=self._options.log_bytes)
         if not bubblewrap:
             self._require_program(command[0], env["PATH"], paths["work"], [Mount(Path("/"), Path("/"))])
-            return launch.model_copy(update={"env": env, "cwd": paths["work"]})
+            return launch.model_copy(update={"env": env, "cwd": paths["work"], "seccomp": compile_filter()})
         mounts = [*sandbox.list_system_mounts(self._options.read_only_paths), *own]
         self._require_program(command[0], env["PATH"], paths["work"], mounts)
         # The machine's network includes its loopback interface, whose servers expect only local users.
         has_network = self._options.has_network and not self._is_borrowed
         private_paths = (*self._options.private_paths, self._directory, files.parent)
         options = sandbox.build_sandbox_options(mounts, private_paths, has_network=has_network)
+        arguments = sandbox.encode_arguments([*options, "--chdir", paths["work"]], env)
+        # Bubblewrap loads the filter itself, after it has created the namespaces that the filter denies.
         wrapped = {
-            "argv": (bubblewrap, "--args", _ARGUMENTS, "--", *command),
-            "files": {_ARGUMENTS: sandbox.encode_arguments([*options, "--chdir", paths["work"]], env)},
+            "argv": (bubblewrap, "--args", _ARGUMENTS, "--seccomp", _FILTER, "--", *command),
+            "files": {_ARGUMENTS: arguments.encode(), _FILTER: compile_filter()},
             "wrapper_depth": sandbox.WRAPPER_DEPTH,
         }
         return launch.model_copy(update=wrapped)

@@ -18,7 +18,13 @@ def create_qemu_provider(
     vm = settings.tasks.vm
     options = QemuOptions(
         installation=inspect_installation(vm.binary, vm.accelerator),
-        images=DiskImages(settings.vm_image_dir, settings.data_dir / "vm-image-cache", downloader),
+        images=DiskImages(
+            settings.vm_image_dir,
+            settings.data_dir / "vm-image-cache",
+            downloader,
+            max_cache_bytes=vm.max_cache_bytes,
+            reserve_bytes=settings.system_reserve.storage_bytes,
+        ),
         ports=PortPool(settings.docker.publish_address, settings.docker.port_range, settings.gateway.reserved_ports),
         cgroups=find_cgroups(),
         boot_timeout_s=vm.boot_timeout_s,

@@ -1,16 +1,19 @@
 """Disk images: files in the operator's image directory, and verified downloads."""
 
 import asyncio
+import errno
 import hashlib
+import io
 import os
 import re
+import shutil
 import struct
 import tempfile
 import time
 from collections import defaultdict
 from contextlib import suppress
 from pathlib import Path
-from typing import Literal, NamedTuple
+from typing import Any, Literal, NamedTuple
 
 from iarnet.errors import IarnetError, ImageUnavailable
 from iarnet.sources.base import Downloader, RemoteSource
@@ -45,9 +48,15 @@ class DiskImages:
         directory: The operator's images, which a task selects by file name.
         cache: Downloaded images, named by their SHA-256. Those that no task has used for 30 days are deleted.
         downloader: Applies the node's rules for hosts and sizes.
+        max_cache_bytes: Beyond this size, a download displaces the least recently used images.
+        reserve_bytes: The free disk space that a download must leave.
     """
 
-    def __init__(self, directory: Path, cache: Path, downloader: Downloader) -> None:
+    def __init__(
+        self, directory: Path, cache: Path, downloader: Downloader, *, max_cache_bytes: int, reserve_bytes: int
+    ) -> None:
+        self._max_cache_bytes = max_cache_bytes
+        self._reserve_bytes = reserve_bytes
         self._directory = directory
         self._cache = cache
         self._downloader = downloader
@@ -96,7 +105,7 @@ class DiskImages:
             await asyncio.to_thread(self._prune_cache)
             with tempfile.TemporaryDirectory(dir=self._cache, prefix="download-") as directory:
                 partial = Path(directory) / digest
-                with partial.open("w+b") as file:
+                with _DownloadFile(partial, self._reserve_bytes) as file:
                     await self._downloader.download_file(url, file)
                     file.seek(0)
                     actual = (await asyncio.to_thread(hashlib.file_digest, file, "sha256")).hexdigest()
@@ -105,6 +114,7 @@ class DiskImages:
                     # The actual digest would tell a task about the content of a URL on an allowed private host.
                     raise ImageUnavailable("Its SHA-256 does not match.", hint="Check the URL and the checksum.")
                 _describe_image(partial, label)
+                await asyncio.to_thread(self._make_room, partial.stat().st_size)
                 partial.rename(self._cache / digest)
         except IarnetError as error:
             message = f"Cannot download image {label}. {error.message}"
@@ -123,6 +133,30 @@ class DiskImages:
                         path.unlink()
                         if path.parent != self._cache:
                             path.parent.rmdir()
+
+    def _make_room(self, size_bytes: int) -> None:
+        """Delete the least recently used images until one of this size fits, or none is left."""
+        images = {}
+        for path in self._cache.glob("?" * 64):
+            with suppress(FileNotFoundError):
+                images[path] = path.stat()
+        for path in sorted(images, key=lambda path: images[path].st_mtime, reverse=True):
+            size_bytes += images[path].st_size
+            if size_bytes > self._max_cache_bytes:
+                path.unlink(missing_ok=True)
+
+
+class _DownloadFile(io.BufferedRandom):
+    """A file that cannot fill the disk of the node's database, however many are written at once."""
+
+    def __init__(self, path: Path, reserve_bytes: int) -> None:
+        super().__init__(io.FileIO(path, "w+"))
+        self._reserve_bytes = reserve_bytes
+
+    def write(self, data: Any, /) -> int:
+        if shutil.disk_usage(self.name).free - len(data) < self._reserve_bytes:
+            raise OSError(errno.ENOSPC, "it would leave less free disk space than system_reserve.storage")
+        return super().write(data)
 
 
 def _describe_image(path: Path, label: str) -> DiskImage:

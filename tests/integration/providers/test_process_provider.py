@@ -1,7 +1,9 @@
 """The process provider with hostile programs, in each combination of its means of isolation."""
 
 import asyncio
+import errno
 import os
+import platform
 import secrets
 import signal
 import socket
@@ -123,6 +125,29 @@ async def test_secret_reaches_only_the_environment(host: ProcessHarness, sleep: 
     assert [path for path in files if name[::-1].encode() in path.read_bytes()] == []
 
 
+async def test_task_reaches_no_keyring_user_namespace_or_hypervisor(host: ProcessHarness) -> None:
+    keyctl, unshare, open_socket = {"x86_64": (250, 272, 41), "aarch64": (219, 97, 198)}[platform.machine()]
+    errors = {
+        f"{keyctl}, 0, -3, 0": errno.ENOSYS,  # the ID of the session keyring
+        "425, 1, 0": errno.ENOSYS,  # io_uring_setup
+        "435, 0, 0": errno.ENOSYS,  # clone3
+        f"{open_socket}, {socket.AF_VSOCK}, 1, 0": errno.EPERM,
+        f"{open_socket}, {socket.AF_VSOCK + 2**32}, 1, 0": errno.EPERM,  # the kernel ignores the upper half
+        f"{open_socket}, {socket.AF_INET}, 1, 0": 0,
+        f"{unshare}, 0x10000000": errno.EPERM,  # CLONE_NEWUSER
+    }
+    script = "".join(f"print(syscall({call}) < 0 ? $! + 0 : 0);" for call in errors)
+    _, lines = await run_task(host.provider, build_task(host, "", command=("perl", "-le", script)))
+    assert dict(zip(errors, map(int, lines), strict=True)) == errors
+
+
+@pytest.mark.parametrize("host", ["sandbox-rlimits"], indirect=True)
+async def test_task_of_a_member_needs_a_cgroup(host: ProcessHarness) -> None:
+    partition = host.provider.create_partition(host.owner, PlainSecrets(), ImagePolicy(0, (), ()))
+    with pytest.raises(ProviderRefused, match="only in a cgroup"):
+        await partition.deploy(build_task(host, "true"))
+
+
 async def test_missing_program_is_refused(host: ProcessHarness) -> None:
     for program in ("no-such-program", "./missing", "/etc/passwd"):
         with pytest.raises(ProviderRefused, match=f"'{program}' was not found"):
@@ -232,6 +257,8 @@ async def test_sandbox_hides_private_paths_inside_a_visible_one(host: ProcessHar
 
 @only_sandbox
 async def test_only_own_tasks_reach_the_loopback_interface(host: ProcessHarness) -> None:
+    if not host.isolation.cgroups:
+        skip_missing("permission to create cgroups")
     partition = host.provider.create_partition("member", PlainSecrets(), ImagePolicy(0, (), ()))
     with socket.create_server(("127.0.0.1", 0)) as listener:
         script = f"exit !IO::Socket::INET->new('127.0.0.1:{listener.getsockname()[1]}')"

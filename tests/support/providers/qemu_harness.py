@@ -132,7 +132,13 @@ async def qemu_harness(**changes: Any) -> AsyncIterator[QemuHarness]:
     with reserve_emulator(), TemporaryDirectory(prefix="iarnet-test-") as root, ExitStack() as sockets:
         options = QemuOptions(
             installation=_inspect_installation("qemu-system-x86_64", "tcg"),
-            images=DiskImages(find_guest().parent, Path(root, "cache"), SourceDownloader(GitSourceStore)),
+            images=DiskImages(
+                find_guest().parent,
+                Path(root, "cache"),
+                SourceDownloader(GitSourceStore),
+                max_cache_bytes=2**30,
+                reserve_bytes=0,
+            ),
             ports=PortPool("0.0.0.0", range(19_000, 20_000)),
             cgroups=find_cgroups(),
             boot_timeout_s=BOOT_TIMEOUT_S,

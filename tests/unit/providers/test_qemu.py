@@ -7,6 +7,7 @@ import os
 import socket
 import struct
 import subprocess
+import time
 from collections.abc import Iterator
 from functools import partial
 from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
@@ -38,10 +39,12 @@ def build_qcow2(*, backing_file_offset: int = 0, encryption: int = 0, features: 
     return (fields.ljust(72, b"\0") + struct.pack(">Q", features)).ljust(1024, b"\0")
 
 
-def create_images(root: Path, *hosts: str, **options: Any) -> DiskImages:
+def create_images(root: Path, *hosts: str, reserve_bytes: int = 0, **options: Any) -> DiskImages:
     (root / "images").mkdir(exist_ok=True)
     downloader = SourceDownloader(GitSourceStore, HostAllowlist(hosts), **options)
-    return DiskImages(root / "images", root / "cache", downloader)
+    return DiskImages(
+        root / "images", root / "cache", downloader, max_cache_bytes=2 * len(RAW), reserve_bytes=reserve_bytes
+    )
 
 
 @pytest.fixture
@@ -119,6 +122,24 @@ async def test_failed_download_caches_nothing(
     with pytest.raises(ImageUnavailable, match=problem) as error:
         await images.ensure(f"{server}/disk?signature=private#sha256={hashlib.sha256(expected).hexdigest()}")
     assert "signature" not in error.value.message
+    assert list((tmp_path / "cache").iterdir()) == []
+
+
+async def test_download_displaces_the_least_recently_used_image(tmp_path: Path, server: str) -> None:
+    images, digests = create_images(tmp_path, "127.0.0.1"), {}
+    for time_s, name in enumerate("abac", int(time.time()) - 100):
+        (tmp_path / name).write_bytes(content := name.encode() + RAW[1:])
+        digests[name] = hashlib.sha256(content).hexdigest()
+        await images.ensure(f"{server}/{name}#sha256={digests[name]}")
+        os.utime(tmp_path / "cache" / digests[name], (time_s, time_s))
+    assert {path.name for path in (tmp_path / "cache").iterdir()} == {digests["a"], digests["c"]}
+
+
+async def test_download_leaves_the_reserve_free(tmp_path: Path, server: str) -> None:
+    (tmp_path / "disk").write_bytes(RAW)
+    images = create_images(tmp_path, "127.0.0.1", reserve_bytes=2**62)
+    with pytest.raises(ImageUnavailable, match="less free disk space"):
+        await images.ensure(f"{server}/disk#sha256={hashlib.sha256(RAW).hexdigest()}")
     assert list((tmp_path / "cache").iterdir()) == []
 
 
