@@ -94,6 +94,7 @@ nav:
           - how-to/use-a-registry.md
           - how-to/run-on-three-machines.md
           - how-to/create-a-network.md
+          - how-to/rotate-the-network-ca.md
           - how-to/discover-peers.md
           - how-to/share-your-machine.md
           - how-to/form-a-group.md

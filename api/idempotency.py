@@ -28,7 +28,6 @@ RESUMABLE_OPERATIONS = frozenset({"compatCreateTask", "createClaim", "requestAll
 _KEY_PATTERN = "^[!-~]{1,200}$"
 _CREATING_STATUSES = (201, 202)
 _OTHER_CREATING_OPERATIONS = (
-    "createNetwork",
     "exposeService",
     "inviteToGroup",
     "registerService",

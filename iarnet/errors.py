@@ -10,6 +10,7 @@ IarnetError
 │   ├── NothingToRun 422, DependencyCycle 422, MissingVariable 422, IdempotencyKeyReused 422
 │   └── PayloadTooLarge 413
 ├── Unauthorized 401
+│   └── CertificateRetired
 ├── Forbidden 403
 ├── NotFound 404
 ├── TooManyRequests 429
@@ -169,6 +170,10 @@ class Unauthorized(IarnetError):
     """The token is missing or invalid."""
 
     status = 401
+
+
+class CertificateRetired(Unauthorized):
+    """The network's CA was rotated, and the certificate's node was not kept."""
 
 
 class Forbidden(IarnetError):

@@ -15,10 +15,14 @@ from iarnet.models.membership import (
     AccessListName,
     CreatedJoinToken,
     JoinTokenInfo,
+    KeptMember,
     MembershipStatus,
+    MembershipWithRecoveryKey,
     NodeReference,
     RevokedNode,
+    RotationCandidate,
 )
+from iarnet.network.membership.rotation import derive_public_key, generate_recovery_key
 from iarnet.network.membership.service import Membership
 
 router = APIRouter(prefix="/api/v1/network", tags=["network"])
@@ -59,6 +63,31 @@ class RevocationBody(Value):
     """The name or ID of the node to revoke."""
 
     node: NodeReference
+
+
+class RenewalBody(Value):
+    """The join address of an admin node to ask instead of the known ones."""
+
+    address: str = Field(default="", max_length=300, examples=["node-a.example.com:50052"])
+
+
+class RotationCandidateList(Value):
+    """The other nodes that this node knows, including revoked ones."""
+
+    candidates: list[RotationCandidate]
+
+
+class CaRotationBody(Value):
+    """The recovery key, which is not stored, and the members to keep besides this node."""
+
+    recovery_key: str = Field(repr=False, examples=["iarnet-recovery.5f0c"])
+    members: list[KeptMember] = Field(max_length=20_000)
+
+
+class RecoveryKeyBody(Value):
+    """The public half of a recovery key."""
+
+    public_key: str = Field(pattern="^[0-9a-f]{64}$", examples=["3d40" * 16])
 
 
 class AccessListBody(Value):
@@ -107,10 +136,10 @@ async def get_network(membership: MembershipDep) -> MembershipStatus:
     responses=error_responses(Conflict, StoreUnavailable),
     dependencies=_MANAGE,
 )
-async def create_network(membership: MembershipDep, principal: PrincipalDep) -> MembershipStatus:
-    """Create a certificate authority, and make this node the network's first admin node."""
-    await membership.create_network(actor=principal.name)
-    return membership.describe()
+async def create_network(membership: MembershipDep, principal: PrincipalDep) -> MembershipWithRecoveryKey:
+    """Create a certificate authority and a recovery key, and make this node the network's first admin node."""
+    recovery_key = await membership.create_network(actor=principal.name)
+    return MembershipWithRecoveryKey(**dict(membership.describe()), recovery_key=recovery_key)
 
 
 @router.post(
@@ -146,9 +175,11 @@ async def leave_network(body: LeaveBody, membership: MembershipDep, principal: P
     responses=error_responses(Conflict, NodeUnreachable),
     dependencies=_MANAGE,
 )
-async def renew_certificate(membership: MembershipDep, principal: PrincipalDep) -> MembershipStatus:
-    """Get a new certificate from an admin node now. Nodes also do this by themselves."""
-    await membership.renew(actor=principal.name)
+async def renew_certificate(
+    membership: MembershipDep, principal: PrincipalDep, body: RenewalBody | None = None
+) -> MembershipStatus:
+    """Get a new certificate now, after catching up with a rotation of the CA. Nodes also do this by themselves."""
+    await membership.renew(address=body.address if body else "", actor=principal.name)
     return membership.describe()
 
 
@@ -201,6 +232,65 @@ async def delete_token(token_id: str, membership: MembershipDep, principal: Prin
 async def revoke_node(body: RevocationBody, membership: MembershipDep, principal: PrincipalDep) -> RevokedNode:
     """Exclude a node's key from the network permanently. Every member closes its connections to it."""
     return await membership.revoke(body.node, actor=principal.name)
+
+
+@router.get(
+    "/ca/candidates",
+    operation_id="listCaRotationCandidates",
+    summary="List the nodes that a rotation can keep",
+    responses=error_responses(Conflict, StoreUnavailable),
+    dependencies=_READ,
+)
+async def list_rotation_candidates(membership: MembershipDep, context: ContextDep) -> RotationCandidateList:
+    """Return the other known nodes. Whoever holds the CA's key can add nodes to this list, so review it."""
+    stored = await context.store.peers.list_peers(context.node)
+    return RotationCandidateList(candidates=membership.list_rotation_candidates(stored))
+
+
+@router.post(
+    "/ca/rotate",
+    operation_id="rotateNetworkCa",
+    summary="Rotate the network's CA",
+    responses=error_responses(Conflict, StoreUnavailable),
+    dependencies=_MANAGE,
+)
+async def rotate_authority(
+    body: CaRotationBody, membership: MembershipDep, context: ContextDep, principal: PrincipalDep
+) -> MembershipStatus:
+    """Replace the CA, make this node an admin node, and revoke all nodes that are not listed."""
+    stored = await context.store.peers.list_peers(context.node)
+    await membership.rotate_authority(body.recovery_key, body.members, stored, actor=principal.name)
+    return membership.describe()
+
+
+# The status is not 201: such routes accept an idempotency key, which stores the response on the node.
+@router.post(
+    "/recovery-key",
+    operation_id="createRecoveryKey",
+    summary="Create a recovery key",
+    responses=error_responses(Conflict, StoreUnavailable),
+    dependencies=_MANAGE,
+)
+async def create_recovery_key(membership: MembershipDep, principal: PrincipalDep) -> MembershipWithRecoveryKey:
+    """Replace the recovery key on this node only. Every other member must then be told to trust it."""
+    recovery_key = generate_recovery_key()
+    await membership.trust_recovery_key(derive_public_key(recovery_key), actor=principal.name)
+    return MembershipWithRecoveryKey(**dict(membership.describe()), recovery_key=recovery_key)
+
+
+@router.put(
+    "/recovery-key",
+    operation_id="trustRecoveryKey",
+    summary="Trust a recovery key",
+    responses=error_responses(Conflict, StoreUnavailable),
+    dependencies=_MANAGE,
+)
+async def trust_recovery_key(
+    body: RecoveryKeyBody, membership: MembershipDep, principal: PrincipalDep
+) -> MembershipStatus:
+    """Let this key, and no other, authorize rotations of the CA on this node."""
+    await membership.trust_recovery_key(body.public_key, actor=principal.name)
+    return membership.describe()
 
 
 @router.patch(

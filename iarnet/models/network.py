@@ -15,6 +15,9 @@ PROTOCOL_VERSION = 1
 
 MAX_ADVERTISED_PROVIDERS = 64
 
+KEY_ID_LENGTH = 16
+"""Hexadecimal digits in the short name of a CA or a recovery key. Such a name never grants trust."""
+
 NodeMode = Literal["Master", "Slave"]
 """The documented names of an admin node, which holds the key of the network's CA, and of any other node."""
 
@@ -73,12 +76,15 @@ class NodeInfo(Value):
 
     `address` is the `host:port` of its peer service, or empty if it accepts no connections. `join_address` is the
     `host:port` at which an admin node issues certificates. A node without remote access advertises no providers.
+    `ca_id` names the CA of a member's certificate, and `recovery_key_id` the key that it lets rotate that CA.
     """
 
     id: _Text
     name: _Text
     address: _Text = ""
     join_address: _Text = ""
+    ca_id: _Text = ""
+    recovery_key_id: _Text = ""
     region: _Text = "default"
     datacenter: _Text = "dc1"
     mode: NodeMode = "Slave"

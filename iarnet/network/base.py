@@ -50,13 +50,21 @@ class NodeCredentials(Protocol):
     def revocations(self) -> bytes:
         """The signed revocation list, or empty. It is opaque, and equal on nodes that know the same revocations."""
 
+    @property
+    def rotation_document(self) -> bytes:
+        """The signed statement of the CA's latest rotation, or empty. It is opaque."""
+
     def sign(self, data: bytes) -> bytes:
         """Sign `data` with this node's key. Callers prefix the data with its purpose."""
 
-    def verify(self, certificate: bytes, data: bytes, signature: bytes) -> Member:
+    def verify(self, certificate: bytes, data: bytes, signature: bytes, *, allow_retired: bool = False) -> Member:
         """Return the member that signed `data`. Expiry, revocation and the access lists are not checked.
 
+        `allow_retired` accepts all certificates of earlier CAs, for stored records that outlive their signer's
+        membership. The result must then grant nothing, because the key of such a CA may be stolen.
+
         Raises:
+            CertificateRetired: The CA was rotated, and the signer was not kept.
             Unauthorized: The network's CA did not issue the certificate, or the signature is wrong.
         """
 
@@ -71,11 +79,21 @@ class NodeCredentials(Protocol):
     def is_revoked(self, node_id: str) -> bool:
         """Return whether the node's membership was revoked."""
 
+    def is_current(self, certificate: bytes) -> bool:
+        """Return whether the current CA issued a certificate."""
+
+    def add_rotation(self, document: bytes) -> bool:
+        """Store and apply another node's `rotation_document`, and return whether this node's CA changed.
+
+        Raises:
+            Unauthorized: The recovery key did not sign the document.
+        """
+
     def add_revocations(self, document: bytes) -> bool:
         """Merge and store another node's `revocations`, and return whether this node's list changed.
 
         Raises:
-            Unauthorized: The document is malformed, or no admin node signed it.
+            Unauthorized: The document is malformed, or no admin node signed it. After a rotation, it is ignored.
         """
 
 

@@ -170,6 +170,8 @@ def encode_message(message: Message) -> bytes:
             envelope = pb.Envelope(goodbye=pb.Goodbye())
         case messages.Revocations(document):
             envelope = pb.Envelope(revocations=document)
+        case messages.CaRotation(document):
+            envelope = pb.Envelope(rotation=document)
     return envelope.SerializeToString()
 
 
@@ -216,6 +218,8 @@ def _decode_envelope(envelope: pb.Envelope) -> Message | UnverifiedUpdate | None
             return messages.Goodbye()
         case "revocations":
             return messages.Revocations(envelope.revocations)
+        case "rotation":
+            return messages.CaRotation(envelope.rotation)
     return None
 
 

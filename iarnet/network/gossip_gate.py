@@ -1,14 +1,15 @@
 """The checks between untrusted bytes and the gossip core. They use no sockets, so the simulation runs them too."""
 
+from contextlib import suppress
 from random import Random
 
-from iarnet.errors import Forbidden, IarnetError, InvalidInput, Unauthorized
+from iarnet.errors import CertificateRetired, Forbidden, IarnetError, InvalidInput, Unauthorized
 from iarnet.models.gossip import Preset
 from iarnet.models.network import NodeInfo
 from iarnet.network.base import NodeCredentials
 from iarnet.network.gossip.context import Context
 from iarnet.network.gossip.core import GossipCore
-from iarnet.network.gossip.messages import Close, PingReply, Revocations, Update
+from iarnet.network.gossip.messages import CaRotation, Close, PingReply, Revocations, Send, Update
 from iarnet.network.gossip.table import Table
 from iarnet.network.gossip_codec import (
     MAX_INFO_BYTES,
@@ -48,6 +49,7 @@ class GossipGate:
         self._notary = Notary(credentials)
         self._certificate = credentials.certificate
         self._revocations = b""
+        self._rotation = credentials.rotation_document
         self._link_certificates: dict[int, bytes] = {}
         self._quarantine: dict[str, float] = {}
         self._admission_at = now + preset.timeout_s
@@ -68,7 +70,8 @@ class GossipGate:
         return len(info.providers) - len(fitted.providers)
 
     def refresh_credentials(self) -> None:
-        """Spread a changed certificate or revocation list, and close the links that are no longer admitted."""
+        """Spread a changed CA, certificate or revocation list, and close the links that are no longer admitted."""
+        self._spread_rotation()
         if self._credentials.certificate != self._certificate:
             self._certificate = self._credentials.certificate
             self.publish(self.core.publisher.info)
@@ -95,6 +98,8 @@ class GossipGate:
             return
         self.refusals.pop(peer_id, None)
         self._link_certificates[link] = certificate
+        if self._rotation and not self._credentials.is_current(certificate):  # the handshake preceded the rotation
+            context.effects.append(Send(link, CaRotation(self._rotation)))
         self.core.open_link(link, peer_id, address)
 
     def record_refusal(self, node_id: str, error: IarnetError) -> None:
@@ -128,6 +133,9 @@ class GossipGate:
             return
         if isinstance(message, UnverifiedUpdate):
             self._deliver_update(link, message)
+        elif isinstance(message, CaRotation):
+            if self._credentials.add_rotation(message.document):
+                self.refresh_credentials()
         elif isinstance(message, Revocations) and self._credentials.add_revocations(message.document):
             self.refresh_credentials()
         else:
@@ -139,11 +147,13 @@ class GossipGate:
         for entry in update.entries:
             node_id = entry.claim.node_id
             if core.wants_entry(node_id, entry.claim.version, entry.digest) and not is_revoked(node_id):
-                core.receive(link, Update(entries=(self._notary.verify_entry(entry),)))
+                with suppress(CertificateRetired):  # the neighbor may have verified it before the rotation
+                    core.receive(link, Update(entries=(self._notary.verify_entry(entry),)))
         for suspicion in update.suspicions:
             body = suspicion.suspicion
             if core.wants_suspicion(body.node_id, body.version, body.accuser) and not is_revoked(body.accuser):
-                core.receive(link, Update(suspicions=(self._notary.verify_suspicion(suspicion),)))
+                with suppress(CertificateRetired):
+                    core.receive(link, Update(suspicions=(self._notary.verify_suspicion(suspicion),)))
 
     def _verify_reply(self, reply: PingReply) -> PingReply:
         """Treat a wrong signature as no answer. The target may have made it, so the helper is not at fault."""
@@ -156,8 +166,21 @@ class GossipGate:
             return PingReply(reply.nonce)
         return reply
 
-    def _spread_revocations(self) -> None:
-        if (document := self._credentials.revocations) != self._revocations:
+    def _spread_rotation(self) -> None:
+        """Send a new rotation first. Links are ordered, so a neighbor can then verify everything that follows."""
+        if (document := self._credentials.rotation_document) == self._rotation:
+            return
+        self._rotation, core = document, self.core
+        for neighbor in core.overlay.links.values():
+            core.overlay.send(neighbor, CaRotation(document))
+        for record in list(core.table.records.values()):
+            if record.status == "revoked" and not self._credentials.is_revoked(record.node_id):
+                core.reinstate(record)
+        self._quarantine.clear()
+        self._spread_revocations(force=True)
+
+    def _spread_revocations(self, *, force: bool = False) -> None:
+        if (document := self._credentials.revocations) != self._revocations or force:
             self._revocations = document
             revoked = [node_id for node_id in self.core.table.records if self._credentials.is_revoked(node_id)]
             self.core.set_revocations(document, hash_bytes(document), revoked)

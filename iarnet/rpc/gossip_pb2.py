@@ -24,7 +24,7 @@ _sym_db = _symbol_database.Default()
 
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x17iarnet/rpc/gossip.proto\x12\x10iarnet.gossip.v1\"\x99\x04\n\x08\x45nvelope\x12(\n\x05hello\x18\x01 \x01(\x0b\x32\x17.iarnet.gossip.v1.HelloH\x00\x12,\n\x07goodbye\x18\x02 \x01(\x0b\x32\x19.iarnet.gossip.v1.GoodbyeH\x00\x12&\n\x04ping\x18\x03 \x01(\x0b\x32\x16.iarnet.gossip.v1.PingH\x00\x12\'\n\x03\x61\x63k\x18\x04 \x01(\x0b\x32\x18.iarnet.gossip.v1.AnswerH\x00\x12\x35\n\x0cping_request\x18\x05 \x01(\x0b\x32\x1d.iarnet.gossip.v1.PingRequestH\x00\x12.\n\nping_reply\x18\x06 \x01(\x0b\x32\x18.iarnet.gossip.v1.AnswerH\x00\x12,\n\x07summary\x18\x07 \x01(\x0b\x32\x19.iarnet.gossip.v1.SummaryH\x00\x12,\n\x07\x62uckets\x18\x08 \x01(\x0b\x32\x19.iarnet.gossip.v1.BucketsH\x00\x12)\n\x05offer\x18\t \x01(\x0b\x32\x18.iarnet.gossip.v1.StampsH\x00\x12+\n\x07request\x18\n \x01(\x0b\x32\x18.iarnet.gossip.v1.StampsH\x00\x12*\n\x06update\x18\x0b \x01(\x0b\x32\x18.iarnet.gossip.v1.UpdateH\x00\x12\x15\n\x0brevocations\x18\x0c \x01(\x0cH\x00\x42\x06\n\x04kind\"-\n\x05Hello\x12\x13\n\x0bincarnation\x18\x01 \x01(\x04\x12\x0f\n\x07is_full\x18\x02 \x01(\x08\"\t\n\x07Goodbye\"(\n\x04Ping\x12\r\n\x05nonce\x18\x01 \x01(\x06\x12\x11\n\tchallenge\x18\x02 \x01(\x06\"-\n\x0bPingRequest\x12\r\n\x05nonce\x18\x01 \x01(\x06\x12\x0f\n\x07node_id\x18\x02 \x01(\t\"*\n\x06\x41nswer\x12\r\n\x05nonce\x18\x01 \x01(\x06\x12\x11\n\tsignature\x18\x02 \x01(\x0c\",\n\x07Summary\x12\x0c\n\x04root\x18\x01 \x01(\x0c\x12\x13\n\x0brevocations\x18\x02 \x01(\x0c\"\x81\x01\n\x07\x42uckets\x12\x35\n\x06hashes\x18\x01 \x03(\x0b\x32%.iarnet.gossip.v1.Buckets.HashesEntry\x12\x10\n\x08is_reply\x18\x02 \x01(\x08\x1a-\n\x0bHashesEntry\x12\x0b\n\x03key\x18\x01 \x01(\r\x12\r\n\x05value\x18\x02 \x01(\x0c:\x02\x38\x01\"1\n\x06Stamps\x12\'\n\x06stamps\x18\x01 \x03(\x0b\x32\x17.iarnet.gossip.v1.Stamp\"K\n\x05Stamp\x12\x0f\n\x07node_id\x18\x01 \x01(\t\x12\x0f\n\x07version\x18\x02 \x01(\x04\x12\x0e\n\x06\x64igest\x18\x03 \x01(\x0c\x12\x10\n\x08\x61\x63\x63users\x18\x04 \x01(\r\"-\n\x06Update\x12\x0f\n\x07\x65ntries\x18\x01 \x03(\x0c\x12\x12\n\nsuspicions\x18\x02 \x03(\x0c\")\n\x06Signed\x12\x0c\n\x04\x62ody\x18\x01 \x01(\x0c\x12\x11\n\tsignature\x18\x02 \x01(\x0c\"\xa8\x01\n\x05\x43laim\x12\x0f\n\x07node_id\x18\x01 \x01(\t\x12\x0f\n\x07version\x18\x02 \x01(\x04\x12\x13\n\x0bincarnation\x18\x03 \x01(\x04\x12\x10\n\x08has_left\x18\x04 \x01(\x08\x12\x0c\n\x04info\x18\x05 \x01(\x0c\x12\x13\n\x0b\x63\x65rtificate\x18\x06 \x01(\x0c\x12\x0e\n\x06relays\x18\x07 \x03(\t\x12\x10\n\x08replaced\x18\x08 \x03(\x04\x12\x11\n\tis_cloned\x18\t \x01(\x08\"S\n\tSuspicion\x12\x0f\n\x07node_id\x18\x01 \x01(\t\x12\x0f\n\x07version\x18\x02 \x01(\x04\x12\x0f\n\x07\x61\x63\x63user\x18\x03 \x01(\t\x12\x13\n\x0b\x63\x65rtificate\x18\x04 \x01(\x0c\x62\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x17iarnet/rpc/gossip.proto\x12\x10iarnet.gossip.v1\"\xad\x04\n\x08\x45nvelope\x12(\n\x05hello\x18\x01 \x01(\x0b\x32\x17.iarnet.gossip.v1.HelloH\x00\x12,\n\x07goodbye\x18\x02 \x01(\x0b\x32\x19.iarnet.gossip.v1.GoodbyeH\x00\x12&\n\x04ping\x18\x03 \x01(\x0b\x32\x16.iarnet.gossip.v1.PingH\x00\x12\'\n\x03\x61\x63k\x18\x04 \x01(\x0b\x32\x18.iarnet.gossip.v1.AnswerH\x00\x12\x35\n\x0cping_request\x18\x05 \x01(\x0b\x32\x1d.iarnet.gossip.v1.PingRequestH\x00\x12.\n\nping_reply\x18\x06 \x01(\x0b\x32\x18.iarnet.gossip.v1.AnswerH\x00\x12,\n\x07summary\x18\x07 \x01(\x0b\x32\x19.iarnet.gossip.v1.SummaryH\x00\x12,\n\x07\x62uckets\x18\x08 \x01(\x0b\x32\x19.iarnet.gossip.v1.BucketsH\x00\x12)\n\x05offer\x18\t \x01(\x0b\x32\x18.iarnet.gossip.v1.StampsH\x00\x12+\n\x07request\x18\n \x01(\x0b\x32\x18.iarnet.gossip.v1.StampsH\x00\x12*\n\x06update\x18\x0b \x01(\x0b\x32\x18.iarnet.gossip.v1.UpdateH\x00\x12\x15\n\x0brevocations\x18\x0c \x01(\x0cH\x00\x12\x12\n\x08rotation\x18\r \x01(\x0cH\x00\x42\x06\n\x04kind\"-\n\x05Hello\x12\x13\n\x0bincarnation\x18\x01 \x01(\x04\x12\x0f\n\x07is_full\x18\x02 \x01(\x08\"\t\n\x07Goodbye\"(\n\x04Ping\x12\r\n\x05nonce\x18\x01 \x01(\x06\x12\x11\n\tchallenge\x18\x02 \x01(\x06\"-\n\x0bPingRequest\x12\r\n\x05nonce\x18\x01 \x01(\x06\x12\x0f\n\x07node_id\x18\x02 \x01(\t\"*\n\x06\x41nswer\x12\r\n\x05nonce\x18\x01 \x01(\x06\x12\x11\n\tsignature\x18\x02 \x01(\x0c\",\n\x07Summary\x12\x0c\n\x04root\x18\x01 \x01(\x0c\x12\x13\n\x0brevocations\x18\x02 \x01(\x0c\"\x81\x01\n\x07\x42uckets\x12\x35\n\x06hashes\x18\x01 \x03(\x0b\x32%.iarnet.gossip.v1.Buckets.HashesEntry\x12\x10\n\x08is_reply\x18\x02 \x01(\x08\x1a-\n\x0bHashesEntry\x12\x0b\n\x03key\x18\x01 \x01(\r\x12\r\n\x05value\x18\x02 \x01(\x0c:\x02\x38\x01\"1\n\x06Stamps\x12\'\n\x06stamps\x18\x01 \x03(\x0b\x32\x17.iarnet.gossip.v1.Stamp\"K\n\x05Stamp\x12\x0f\n\x07node_id\x18\x01 \x01(\t\x12\x0f\n\x07version\x18\x02 \x01(\x04\x12\x0e\n\x06\x64igest\x18\x03 \x01(\x0c\x12\x10\n\x08\x61\x63\x63users\x18\x04 \x01(\r\"-\n\x06Update\x12\x0f\n\x07\x65ntries\x18\x01 \x03(\x0c\x12\x12\n\nsuspicions\x18\x02 \x03(\x0c\")\n\x06Signed\x12\x0c\n\x04\x62ody\x18\x01 \x01(\x0c\x12\x11\n\tsignature\x18\x02 \x01(\x0c\"\xa8\x01\n\x05\x43laim\x12\x0f\n\x07node_id\x18\x01 \x01(\t\x12\x0f\n\x07version\x18\x02 \x01(\x04\x12\x13\n\x0bincarnation\x18\x03 \x01(\x04\x12\x10\n\x08has_left\x18\x04 \x01(\x08\x12\x0c\n\x04info\x18\x05 \x01(\x0c\x12\x13\n\x0b\x63\x65rtificate\x18\x06 \x01(\x0c\x12\x0e\n\x06relays\x18\x07 \x03(\t\x12\x10\n\x08replaced\x18\x08 \x03(\x04\x12\x11\n\tis_cloned\x18\t \x01(\x08\"S\n\tSuspicion\x12\x0f\n\x07node_id\x18\x01 \x01(\t\x12\x0f\n\x07version\x18\x02 \x01(\x04\x12\x0f\n\x07\x61\x63\x63user\x18\x03 \x01(\t\x12\x13\n\x0b\x63\x65rtificate\x18\x04 \x01(\x0c\x62\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -34,33 +34,33 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_BUCKETS_HASHESENTRY']._loaded_options = None
   _globals['_BUCKETS_HASHESENTRY']._serialized_options = b'8\001'
   _globals['_ENVELOPE']._serialized_start=46
-  _globals['_ENVELOPE']._serialized_end=583
-  _globals['_HELLO']._serialized_start=585
-  _globals['_HELLO']._serialized_end=630
-  _globals['_GOODBYE']._serialized_start=632
-  _globals['_GOODBYE']._serialized_end=641
-  _globals['_PING']._serialized_start=643
-  _globals['_PING']._serialized_end=683
-  _globals['_PINGREQUEST']._serialized_start=685
-  _globals['_PINGREQUEST']._serialized_end=730
-  _globals['_ANSWER']._serialized_start=732
-  _globals['_ANSWER']._serialized_end=774
-  _globals['_SUMMARY']._serialized_start=776
-  _globals['_SUMMARY']._serialized_end=820
-  _globals['_BUCKETS']._serialized_start=823
-  _globals['_BUCKETS']._serialized_end=952
-  _globals['_BUCKETS_HASHESENTRY']._serialized_start=907
-  _globals['_BUCKETS_HASHESENTRY']._serialized_end=952
-  _globals['_STAMPS']._serialized_start=954
-  _globals['_STAMPS']._serialized_end=1003
-  _globals['_STAMP']._serialized_start=1005
-  _globals['_STAMP']._serialized_end=1080
-  _globals['_UPDATE']._serialized_start=1082
-  _globals['_UPDATE']._serialized_end=1127
-  _globals['_SIGNED']._serialized_start=1129
-  _globals['_SIGNED']._serialized_end=1170
-  _globals['_CLAIM']._serialized_start=1173
-  _globals['_CLAIM']._serialized_end=1341
-  _globals['_SUSPICION']._serialized_start=1343
-  _globals['_SUSPICION']._serialized_end=1426
+  _globals['_ENVELOPE']._serialized_end=603
+  _globals['_HELLO']._serialized_start=605
+  _globals['_HELLO']._serialized_end=650
+  _globals['_GOODBYE']._serialized_start=652
+  _globals['_GOODBYE']._serialized_end=661
+  _globals['_PING']._serialized_start=663
+  _globals['_PING']._serialized_end=703
+  _globals['_PINGREQUEST']._serialized_start=705
+  _globals['_PINGREQUEST']._serialized_end=750
+  _globals['_ANSWER']._serialized_start=752
+  _globals['_ANSWER']._serialized_end=794
+  _globals['_SUMMARY']._serialized_start=796
+  _globals['_SUMMARY']._serialized_end=840
+  _globals['_BUCKETS']._serialized_start=843
+  _globals['_BUCKETS']._serialized_end=972
+  _globals['_BUCKETS_HASHESENTRY']._serialized_start=927
+  _globals['_BUCKETS_HASHESENTRY']._serialized_end=972
+  _globals['_STAMPS']._serialized_start=974
+  _globals['_STAMPS']._serialized_end=1023
+  _globals['_STAMP']._serialized_start=1025
+  _globals['_STAMP']._serialized_end=1100
+  _globals['_UPDATE']._serialized_start=1102
+  _globals['_UPDATE']._serialized_end=1147
+  _globals['_SIGNED']._serialized_start=1149
+  _globals['_SIGNED']._serialized_end=1190
+  _globals['_CLAIM']._serialized_start=1193
+  _globals['_CLAIM']._serialized_end=1361
+  _globals['_SUSPICION']._serialized_start=1363
+  _globals['_SUSPICION']._serialized_end=1446
 # @@protoc_insertion_point(module_scope)

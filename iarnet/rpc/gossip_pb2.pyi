@@ -7,7 +7,7 @@ from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class Envelope(_message.Message):
-    __slots__ = ("hello", "goodbye", "ping", "ack", "ping_request", "ping_reply", "summary", "buckets", "offer", "request", "update", "revocations")
+    __slots__ = ("hello", "goodbye", "ping", "ack", "ping_request", "ping_reply", "summary", "buckets", "offer", "request", "update", "revocations", "rotation")
     HELLO_FIELD_NUMBER: _ClassVar[int]
     GOODBYE_FIELD_NUMBER: _ClassVar[int]
     PING_FIELD_NUMBER: _ClassVar[int]
@@ -20,6 +20,7 @@ class Envelope(_message.Message):
     REQUEST_FIELD_NUMBER: _ClassVar[int]
     UPDATE_FIELD_NUMBER: _ClassVar[int]
     REVOCATIONS_FIELD_NUMBER: _ClassVar[int]
+    ROTATION_FIELD_NUMBER: _ClassVar[int]
     hello: Hello
     goodbye: Goodbye
     ping: Ping
@@ -32,7 +33,8 @@ class Envelope(_message.Message):
     request: Stamps
     update: Update
     revocations: bytes
-    def __init__(self, hello: _Optional[_Union[Hello, _Mapping]] = ..., goodbye: _Optional[_Union[Goodbye, _Mapping]] = ..., ping: _Optional[_Union[Ping, _Mapping]] = ..., ack: _Optional[_Union[Answer, _Mapping]] = ..., ping_request: _Optional[_Union[PingRequest, _Mapping]] = ..., ping_reply: _Optional[_Union[Answer, _Mapping]] = ..., summary: _Optional[_Union[Summary, _Mapping]] = ..., buckets: _Optional[_Union[Buckets, _Mapping]] = ..., offer: _Optional[_Union[Stamps, _Mapping]] = ..., request: _Optional[_Union[Stamps, _Mapping]] = ..., update: _Optional[_Union[Update, _Mapping]] = ..., revocations: _Optional[bytes] = ...) -> None: ...
+    rotation: bytes
+    def __init__(self, hello: _Optional[_Union[Hello, _Mapping]] = ..., goodbye: _Optional[_Union[Goodbye, _Mapping]] = ..., ping: _Optional[_Union[Ping, _Mapping]] = ..., ack: _Optional[_Union[Answer, _Mapping]] = ..., ping_request: _Optional[_Union[PingRequest, _Mapping]] = ..., ping_reply: _Optional[_Union[Answer, _Mapping]] = ..., summary: _Optional[_Union[Summary, _Mapping]] = ..., buckets: _Optional[_Union[Buckets, _Mapping]] = ..., offer: _Optional[_Union[Stamps, _Mapping]] = ..., request: _Optional[_Union[Stamps, _Mapping]] = ..., update: _Optional[_Union[Update, _Mapping]] = ..., revocations: _Optional[bytes] = ..., rotation: _Optional[bytes] = ...) -> None: ...
 
 class Hello(_message.Message):
     __slots__ = ("incarnation", "is_full")

@@ -10,7 +10,7 @@ from playwright.sync_api import Locator, Page, expect
 
 from tests.support.console.browser import BrowserErrors, assert_accessible
 from tests.support.node.busybox import application, worker
-from tests.support.node.harness import NodeProcess, run_node
+from tests.support.node.harness import NodeProcess, run_node, until
 from tests.support.ports import find_free_address
 
 pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
@@ -58,6 +58,38 @@ def create_token(page: Page) -> str:
     return token
 
 
+def save_recovery_key(page: Page) -> list[str]:
+    blocks = page.get_by_role("dialog", name="Save the recovery key now").locator("pre")
+    expect(blocks.first).to_contain_text("iarnet-recovery.")
+    texts = blocks.all_inner_texts()
+    assert_accessible(page)
+    confirm(page, "Done")
+    return texts
+
+
+def test_recovery_key_is_replaced_and_the_ca_is_rotated(
+    first: NodeProcess, second: NodeProcess, open_page: Callable[..., Page]
+) -> None:
+    first.ok("network", "init")
+    second.ok("network", "join", first.ok("--json", "network", "token", "--admin").json["token"])
+    page = open_page("/ui/network?dialog=recovery", node=first)
+    confirm(page, "Replace recovery key")
+    key, command = save_recovery_key(page)
+    second.ok(*command.split()[1:], "--yes")
+
+    page.get_by_role("button", name="More").click()
+    page.get_by_role("menuitem", name="Rotate CA").click()
+    expect(page.get_by_text(f"These nodes will be revoked: {second.name}")).to_be_visible()
+    page.get_by_role("checkbox", name=second.name).check()
+    page.get_by_label("Recovery key").fill(key)
+    assert_accessible(page)
+    confirm(page, "Rotate CA")
+
+    expect(page.get_by_role("list", name="Node events")).to_contain_text("Switched to the new CA")
+    until(lambda: not first.api("GET", "/api/v1/network").json()["pending_rotation"], "both nodes have switched")
+    second.ok("network", "token")
+
+
 def test_member_appears_and_fails_without_a_reload(
     first: NodeProcess,
     second: NodeProcess,
@@ -76,6 +108,7 @@ def test_member_appears_and_fails_without_a_reload(
     page.keyboard.press("Escape")
     page.get_by_role("button", name="Create network").click()
     confirm(page, "Create network")
+    save_recovery_key(page)
     revoked = create_token(page)
     page.keyboard.press("Control+k")
     expect(page.get_by_role("option", name="Create a join token")).to_be_visible()

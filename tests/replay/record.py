@@ -26,7 +26,7 @@ from iarnet.models.control import ControlEntry
 from iarnet.models.sharing import PeerLease, Scope
 from iarnet.network.membership.certificates import generate_key, load_authority
 from iarnet.network.membership.credentials import Credentials
-from iarnet.network.membership.state import MembershipFiles
+from iarnet.network.membership.state import Enrollment, MembershipFiles
 from iarnet.planning.operation_batches import MIN_BATCH_SIZE
 from iarnet.store.factory import open_store
 from tests.replay.histories import save_history
@@ -446,7 +446,7 @@ async def record_adoption(recorder: Recorder) -> None:
     enrollment, key = MembershipFiles(running.data / "network").enrollment, generate_key()
     authority = load_authority(enrollment.authority_key, enrollment.authority)
     certificate = authority.issue(key.public_key(), "rack-2", admin=True, now=clock(), lifetime=timedelta(days=1))
-    lost = Credentials(key, certificate, authority.certificate, clock)
+    lost = Credentials(key, Enrollment(certificate=certificate, authority=authority.certificate), clock)
     # An adopter's record, because that of an origin is kept only along with a lease.
     record = sign_record(lost, build_claim(lost, lost, app="meadow"), build_state("meadow"))
     store = await open_store(f"sqlite:///{running.data / 'iarnet.db'}", clock)

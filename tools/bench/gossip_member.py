@@ -15,6 +15,7 @@ from iarnet.models.network import NodeInfo, Peer
 from iarnet.network.engine import GossipEngine
 from iarnet.network.membership.certificates import decode_private_key
 from iarnet.network.membership.credentials import Credentials
+from iarnet.network.membership.state import Enrollment
 from iarnet.network.transport.dialer import GrpcDialer
 from iarnet.network.transport.listener import create_member_server, create_server_credentials
 
@@ -44,7 +45,8 @@ async def main() -> None:
     await asyncio.get_running_loop().connect_read_pipe(lambda: asyncio.StreamReaderProtocol(stdin), sys.stdin)
     config = json.loads(await stdin.readline())
     key = decode_private_key(config["key"].encode())
-    credentials = Credentials(key, bytes.fromhex(config["certificate"]), bytes.fromhex(config["authority"]), now)
+    certificate, authority = bytes.fromhex(config["certificate"]), bytes.fromhex(config["authority"])
+    credentials = Credentials(key, Enrollment(certificate=certificate, authority=authority), now)
     dialer = GrpcDialer(credentials, now)
     engine = GossipEngine(credentials, dialer, EventPrinter(), LAN, now)
     server = create_member_server(credentials, engine.serve_link, now)

@@ -137,7 +137,9 @@ class NetworkService:
             allow_remote_access=membership.allow_remote_access,
             previous=self._published,
         )
-        return info.model_copy(update={"name": membership.name})
+        return info.model_copy(
+            update={"name": membership.name, "ca_id": membership.ca_id, "recovery_key_id": membership.recovery_key_id}
+        )
 
     async def add_peer(self, address: str) -> Peer:
         """Contact `host:port` now, remember it across restarts, and return the peer. See `NetworkControl`."""

@@ -9,6 +9,7 @@ from typing import Annotated, Any
 import typer
 
 from iarnet.cli.arguments import YesOption, confirm_action
+from iarnet.cli.commands.ca_rotation import describe_recovery_key, rotate_authority
 from iarnet.cli.commands.secrets import read_secret_value
 from iarnet.cli.output import colorize_status
 from iarnet.cli.session import CliSession, get_session
@@ -34,7 +35,8 @@ class _Switch(str, Enum):
 def create_network(ctx: typer.Context) -> None:
     """Create a network and print a join token.
 
-    This node becomes the first admin node: it holds the key of the network's certificate authority.
+    This node becomes the first admin node: it holds the key of the network's certificate authority (CA).
+    The recovery key, which can replace the CA, is printed once.
     """
     session = get_session(ctx)
     status = session.client.post("network", "init")
@@ -46,7 +48,7 @@ def create_network(ctx: typer.Context) -> None:
         created, invitation = {"token": None}, f"{error.message} {error.hint}"
     session.output.print_result(
         status | {"token": created["token"]},
-        f"Created a network with {status['name']} as its admin node.\n{invitation}",
+        f"Created a network with {status['name']} as its admin node.\n{describe_recovery_key(status)}\n{invitation}",
     )
     _print_problems(session, status)
 
@@ -124,6 +126,9 @@ def show_status(ctx: typer.Context) -> None:
         rows |= {"Role": status["role"], "Network": status["network_id"], "Certificate": _describe_expiry(status)}
         rows["Connected to"] = _join_names(status["connected_peers"])
         rows["Revoked nodes"] = _join_names(status["revoked"])
+        rows["Recovery key"] = f"public key {key}" if (key := status["recovery_public_key"]) else "none"
+        if rotated_at := status["ca_rotated_at"]:
+            rows["CA rotated"] = f"{_format_time(rotated_at)}; pending on: {_join_names(status['pending_rotation'])}"
     rows["Peer address"] = status["address"] or "none; this node only dials out"
     if status["role"] == "admin":
         rows["Join address"] = status["join_address"] or "none"
@@ -134,13 +139,18 @@ def show_status(ctx: typer.Context) -> None:
     _print_problems(session, status)
 
 
-def renew_certificate(ctx: typer.Context) -> None:
+def renew_certificate(
+    ctx: typer.Context,
+    address: Annotated[
+        str | None, typer.Option("--from", metavar="HOST:PORT", help="Ask the admin node with this join address.")
+    ] = None,
+) -> None:
     """Renew this node's certificate now.
 
-    A node also does this by itself, halfway through the certificate's lifetime.
+    A node also does this by itself, halfway through the certificate's lifetime and after a rotation of the CA.
     """
     session = get_session(ctx)
-    status = session.client.post("network", "renew", within_s=_RENEWAL_TIMEOUT_S)
+    status = session.client.post("network", "renew", body={"address": address or ""}, within_s=_RENEWAL_TIMEOUT_S)
     session.output.print_result(status, f"Renewed the certificate. It {_describe_expiry(status)}.")
 
 
@@ -151,7 +161,7 @@ def revoke_node(
 ) -> None:
     """Exclude a node from the network permanently.
 
-    Run this on an admin node. A revoked admin node still holds the CA's key.
+    Run this on an admin node. A revoked admin node still holds the CA's key until `iarnet network rotate-ca`.
     """
     session = get_session(ctx)
     confirm_action(session, f"Revoke {node}? This cannot be undone.", yes=yes)
@@ -211,6 +221,7 @@ COMMANDS: dict[str, Callable[..., None]] = {
     "status": show_status,
     "renew": renew_certificate,
     "revoke": revoke_node,
+    "rotate-ca": rotate_authority,
     "allow": change_allow_list,
     "deny": change_deny_list,
     "trust": change_trust_list,

@@ -226,7 +226,8 @@ class AdoptionService:
                 is_asked = query.app in (None, claim.app) and query.origin_id in (None, claim.origin_id)
                 if is_asked and (known is None or _is_better(record, known)):
                     with suppress(IarnetError):
-                        verify_record(credentials, record)
+                        # The applications of an excluded node are the ones that need a new controller.
+                        verify_record(credentials, record, allow_retired=True)
                         newest[claim.key] = record
         return sorted(newest.values(), key=lambda record: (record.claim.app, record.claim.origin_name))
 

@@ -62,6 +62,7 @@ class RecordExchange:
         self._publications: dict[tuple[str, str], _Publication] = {}
         self._reviewed: dict[str, App] = {}
         self._review_at = 0.0
+        self._rotation = b""
         self._slots = asyncio.Semaphore(_MAX_CONCURRENT_CALLS)
         self._yield_lock = asyncio.Lock()
 
@@ -174,6 +175,12 @@ class RecordExchange:
     async def _poll(self, credentials: SealingCredentials, *, reviews_all: bool) -> None:
         for key in list(self._context.table.yielding):
             await self._finish_yield(key)
+        if credentials.rotation_document != self._rotation:
+            # The owners' copies are encrypted to the old CA's key, so all states are published again.
+            self._rotation = credentials.rotation_document
+            self._reviewed.clear()
+            for publication in self._publications.values():
+                publication.state = None
         if reviews_all:
             self._reviewed.clear()
             await self._delete_unused_entries()

@@ -31,10 +31,11 @@ def sign_record(credentials: SealingCredentials, claim: ControlClaim, state: App
     )
 
 
-def verify_record(credentials: SealingCredentials, record: ControlRecord) -> None:
+def verify_record(credentials: SealingCredentials, record: ControlRecord, *, allow_retired: bool = False) -> None:
     """Check that the controller in the claim signed the record, and that it may control the application.
 
     A lost controller may have been revoked, or its certificate may have expired, so neither is checked.
+    `allow_retired` also accepts a controller that a rotation of the CA has excluded.
 
     Raises:
         Unauthorized: The record is forged or altered.
@@ -42,7 +43,12 @@ def verify_record(credentials: SealingCredentials, record: ControlRecord) -> Non
     """
     claim = record.claim
     try:
-        signer = credentials.verify(b64decode(record.certificate), _encode_claim(claim), b64decode(record.signature))
+        signer = credentials.verify(
+            b64decode(record.certificate),
+            _encode_claim(claim),
+            b64decode(record.signature),
+            allow_retired=allow_retired,
+        )
     except ValueError:
         raise Unauthorized(f"The control record of {claim.app} is malformed.", where=claim.app, hint=_HINT) from None
     if (signer.id, signer.name) != (claim.controller_id, claim.controller_name):

@@ -5,7 +5,7 @@ from collections.abc import Collection
 from datetime import datetime
 from typing import TypeVar
 
-from iarnet.errors import Conflict, Forbidden, Unauthorized
+from iarnet.errors import CertificateRetired, Conflict, Forbidden, Unauthorized
 from iarnet.models.group import (
     INVITATION_LIFETIME,
     MAX_COUNTER,
@@ -131,8 +131,13 @@ def merge_records(
     if sender_id not in _list_invited_nodes(known, received):
         raise Forbidden(f"The caller is not a member of group {name}.", where=name, hint="Ask for an invitation.")
     news = set(received.seats) - set(known.seats)
-    for seat in news:
-        verify_seat(credentials, seat, known.charter)
+    for seat in list(news):
+        try:
+            verify_seat(credentials, seat, known.charter)
+        except CertificateRetired:
+            # The node gets no seat, but the chain of invitations to the sender may lead through it.
+            _verify_invitation(credentials, seat.invitation, known.charter)
+            news.remove(seat)
     theirs = (min(received.term, known.term + _MAX_TERM_STEP), received.leader_id)
     term, leader_id = max((known.term, known.leader_id), theirs)
     merged = add_seats(credentials, known, news).model_copy(update={"term": term, "leader_id": leader_id})
@@ -199,8 +204,15 @@ def _sign(credentials: NodeCredentials, statement: _Statement) -> _Statement:
 
 def _verify(credentials: NodeCredentials, statement: Invitation | Seat) -> Member:
     signature = statement.signature or Signature(certificate="", value="")
+    # A seat stays valid when a rotation of the CA excludes its inviter.
+    allow_retired = isinstance(statement, Invitation)
     try:
-        return credentials.verify(b64decode(signature.certificate), _encode(statement), b64decode(signature.value))
+        return credentials.verify(
+            b64decode(signature.certificate),
+            _encode(statement),
+            b64decode(signature.value),
+            allow_retired=allow_retired,
+        )
     except ValueError:
         raise Unauthorized("A signature in the group's record is malformed.", where="signature", hint=_HINT) from None
 

@@ -108,6 +108,11 @@ class GossipCore:
         for neighbor in self.overlay.links.values() if document else ():
             self.overlay.send(neighbor, Revocations(document))
 
+    def reinstate(self, record: Record) -> None:
+        """Forget a node whose revocation was undone, and dial it, so that it returns like a new member."""
+        self.table.remove(record)
+        self.add_seeds(filter(None, (record.dialed_address, record.entry.claim.info.address)))
+
     def open_link(self, link: int, peer_id: str, address: str = "") -> None:
         """Start using a link to another admitted member. `address` is what this node dialed, if it did."""
         self.overlay.dialing.pop(address, None)

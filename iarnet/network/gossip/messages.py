@@ -137,6 +137,12 @@ class Revocations(NamedTuple):
     document: bytes
 
 
+class CaRotation(NamedTuple):
+    """The signed statement of the CA's latest rotation, which is opaque to the core."""
+
+    document: bytes
+
+
 Message = (
     Hello
     | Goodbye
@@ -150,6 +156,7 @@ Message = (
     | Request
     | Update
     | Revocations
+    | CaRotation
 )
 
 

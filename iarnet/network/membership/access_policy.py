@@ -5,11 +5,23 @@ later edits of the settings take effect again.
 """
 
 from collections.abc import Iterable
+from dataclasses import dataclass
 
 from iarnet.config.network import NetworkSettings
 from iarnet.models.base import Value
 from iarnet.models.membership import AccessListName
-from iarnet.network.membership.credentials import AccessLists
+
+
+@dataclass(frozen=True)
+class AccessLists:
+    """Node names and IDs. `deny` takes precedence, and an empty `allow` allows every member.
+
+    Only the members in `trust` may receive secrets.
+    """
+
+    allow: frozenset[str] = frozenset()
+    deny: frozenset[str] = frozenset()
+    trust: frozenset[str] = frozenset()
 
 
 class PolicyChanges(Value):

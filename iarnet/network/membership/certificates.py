@@ -112,8 +112,10 @@ def load_authority(key: bytes, certificate: bytes) -> Authority:
     return Authority(private_key, certificate)
 
 
-def read_member_certificate(certificate: bytes, authority: bytes) -> MemberCertificate:
+def read_member_certificate(certificate: bytes, authority: bytes | None) -> MemberCertificate:
     """Parse a member's certificate and check that `authority` signed it. Both are DER; validity is not checked.
+
+    Without `authority`, the name and the role are unverified claims.
 
     Raises:
         Unauthorized: The certificate is malformed, belongs to another network, or is not a member's.
@@ -122,7 +124,8 @@ def read_member_certificate(certificate: bytes, authority: bytes) -> MemberCerti
 
     try:
         parsed = x509.load_der_x509_certificate(certificate)
-        parsed.verify_directly_issued_by(x509.load_der_x509_certificate(authority))
+        if authority is not None:
+            parsed.verify_directly_issued_by(x509.load_der_x509_certificate(authority))
         public_key = _require_p256(parsed.public_key())
         (name,) = parsed.subject.get_attributes_for_oid(x509.NameOID.COMMON_NAME)
         (unit,) = parsed.subject.get_attributes_for_oid(x509.NameOID.ORGANIZATIONAL_UNIT_NAME)
@@ -180,7 +183,7 @@ def format_server_name(node_id: str) -> str:
 
 
 def hash_authority(authority: bytes) -> bytes:
-    """Return the SHA-256 hash of a CA's DER certificate, which identifies its network."""
+    """Return the SHA-256 hash of a CA's DER certificate. That of the first CA identifies the network."""
     return hashlib.sha256(authority).digest()
 
 

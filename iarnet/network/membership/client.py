@@ -3,7 +3,7 @@
 import asyncio
 import json
 import ssl
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from dataclasses import dataclass
 from datetime import datetime
 from typing import Any, TypeVar
@@ -19,8 +19,8 @@ from iarnet.network.membership.protocol import CertificateResponse
 from iarnet.network.membership.tokens import JoinToken
 
 REQUEST_TIMEOUT_S = 5.0
-# A full revocation list in base64, and room for the rest.
-_MAX_RESPONSE_BYTES = 512 * 1024
+# A full revocation list and a rotation in base64, and room for the rest.
+_MAX_RESPONSE_BYTES = 1024 * 1024
 _MAX_RESOLVED_ADDRESSES = 3
 _Response = TypeVar("_Response", bound=Value)
 
@@ -29,7 +29,7 @@ _Response = TypeVar("_Response", bound=Value)
 class JoinClient:
     """Gets certificates for this node's key.
 
-    Both calls raise `NodeUnreachable`, `ClockSkew`, `ProtocolMismatch`, or the error with which the admin node
+    All calls raise `NodeUnreachable`, `ClockSkew`, `ProtocolMismatch`, or the error with which the admin node
     refused. The caller checks the returned certificate.
     """
 
@@ -43,7 +43,7 @@ class JoinClient:
         """
         address, found = await self._fetch_authority(token.address)
         if certificates.hash_authority(found.authority) != token.authority_hash:
-            problem = "belongs to another network than the token"
+            problem = "belongs to another network than the token, or its CA was rotated since"
         elif found.node_id != token.issuer_id:
             problem = "is not the admin node that issued the token"
         else:
@@ -63,11 +63,21 @@ class JoinClient:
     async def renew(
         self, admin_id: str, address: str, *, certificate: bytes, authority: bytes
     ) -> CertificateResponse:
-        """Exchange a certificate for a new one at the admin node with this ID and join address."""
+        """Exchange a certificate for a new one at the admin node with this join address and ID, if one is given."""
         resolved, found = await self._fetch_authority(address)
         protocol.check_clocks(admin_time=found.time, node_time=self.clock())
         request = protocol.RenewRequest(time=self.clock(), certificate=certificate)
-        return await self._post(resolved, admin_id, authority, protocol.RENEW_PATH, request)
+        return await self._post(resolved, admin_id or found.node_id, authority, protocol.RENEW_PATH, request)
+
+    async def fetch_rotation(self, address: str, *, certificate: bytes, known: Collection[bytes]) -> bytes:
+        """Return the unverified rotation document of the node at a join address, or nothing if its CA is `known`."""
+        resolved, found = await self._fetch_authority(address)
+        if found.authority in known:
+            return b""
+        request = protocol.RotationRequest(time=self.clock(), certificate=certificate).sign(self.key, found.authority)
+        # This node cannot verify the server yet. The request holds no secret, and the answer is signed.
+        _, fields = await _send(resolved, protocol.ROTATION_PATH, False, body=request.model_dump_json())
+        return _parse_response(protocol.RotationResponse, fields, address).rotation
 
     async def _fetch_authority(self, address: str) -> tuple[str, protocol.AuthorityResponse]:
         """Return the `ip:port` that answered, and its answer, which is not authenticated."""
@@ -138,7 +148,7 @@ def _parse_response(model: type[_Response], fields: dict[str, Any], address: str
     try:
         return model.model_validate(fields)
     except ValueError:
-        # The validation error quotes the response, which may contain the CA's key.
+        # The validation error quotes the response, which is untrusted.
         raise _unexpected_response_error(address) from None
 
 

@@ -1,13 +1,14 @@
 """A member's credentials: the implementation of `NodeCredentials`."""
 
 from collections.abc import Callable
-from dataclasses import dataclass
+from contextlib import suppress
 from datetime import datetime
 from functools import lru_cache, partial
 
-from iarnet.errors import Forbidden, Unauthorized
-from iarnet.models.network import Member
+from iarnet.errors import CertificateRetired, Forbidden, Unauthorized
+from iarnet.models.network import KEY_ID_LENGTH, Member
 from iarnet.network.base import TlsIdentity
+from iarnet.network.membership.access_policy import AccessLists
 from iarnet.network.membership.certificates import (
     MemberCertificate,
     PrivateKey,
@@ -15,61 +16,75 @@ from iarnet.network.membership.certificates import (
     decode_private_key,
     derive_node_id,
     encode_private_key,
+    hash_authority,
     is_signed_by,
+    load_authority,
     read_member_certificate,
     read_public_key,
     sign_data,
 )
 from iarnet.network.membership.encryption import seal_data, unseal_data
 from iarnet.network.membership.revocations import RevocationList
+from iarnet.network.membership.rotation import parse_rotation
+from iarnet.network.membership.state import Enrollment
 
 # One certificate for each of 10,000 nodes, and their renewals. Failures are not cached, so strangers evict nothing.
 _CACHED_CERTIFICATES = 16384
 
 
-@dataclass(frozen=True)
-class AccessLists:
-    """Node names and IDs. `deny` takes precedence, and an empty `allow` allows every member.
-
-    Only the members in `trust` may receive secrets.
-    """
-
-    allow: frozenset[str] = frozenset()
-    deny: frozenset[str] = frozenset()
-    trust: frozenset[str] = frozenset()
-
-
 class Credentials:
     """A member's key and certificate, and the checks that it applies to other nodes. Certificates are DER.
 
-    `store_revocations` is called with every changed revocation list before it takes effect. `authority_key` is the
-    CA's key as PEM on an admin node.
-
-    Raises:
-        Unauthorized: `authority` did not issue `certificate` for `key`, or did not sign `revocations`.
+    `store_revocations` is called with every changed revocation list before it takes effect. `accept_rotation`
+    implements `add_rotation`. Raises like `load`.
     """
 
     def __init__(
         self,
         key: PrivateKey,
-        certificate: bytes,
-        authority: bytes,
+        enrollment: Enrollment,
         clock: Callable[[], datetime],
         *,
-        authority_key: bytes = b"",
-        revocations: bytes = b"",
         store_revocations: Callable[[RevocationList], None] = lambda _: None,
+        accept_rotation: Callable[[bytes], bool] = lambda _: False,
     ) -> None:
-        self.authority = authority
         self.access_lists = AccessLists()
         self._key = key
-        self._authority_private_key = authority_key
         self._clock = clock
         self._store_revocations = store_revocations
-        self._read = lru_cache(_CACHED_CERTIFICATES)(partial(read_member_certificate, authority=authority))
-        self.replace_certificate(certificate)
-        self._authority_key = read_public_key(authority)
-        self.revocation_list = RevocationList().merge(revocations, self._authority_key)
+        self._accept_rotation = accept_rotation
+        self.load(enrollment)
+
+    def load(self, enrollment: Enrollment) -> None:
+        """Use the CA, the certificate and the revocations of an enrollment from now on.
+
+        Raises:
+            Unauthorized: The CA did not issue the certificate for this node's key, or did not sign the revocations.
+            ValueError: The rotation is damaged, or the CA's key does not match its certificate.
+        """
+        if enrollment.authority_key:
+            load_authority(enrollment.authority_key, enrollment.authority)
+        self.authority = enrollment.authority
+        self.rotation_document = enrollment.rotation
+        self.rotation = parse_rotation(enrollment.rotation) if enrollment.rotation else None
+        self._excluded = frozenset(enrollment.excluded)
+        self._unsealing_keys = tuple(filter(None, (enrollment.authority_key, *enrollment.retired_keys)))
+        self._read_current = lru_cache(_CACHED_CERTIFICATES)(
+            partial(read_member_certificate, authority=self.authority)
+        )
+        self.replace_certificate(enrollment.certificate)
+        self._authority_key = read_public_key(self.authority)
+        self.revocation_list = RevocationList().merge(enrollment.revocations, self._authority_key)
+
+    @property
+    def authorities(self) -> tuple[bytes, ...]:
+        """The certificates of all CAs that the network has had, oldest first."""
+        return (*(self.rotation.retired if self.rotation else ()), self.authority)
+
+    @property
+    def authority_id(self) -> str:
+        """A short name of the current CA, for reports."""
+        return hash_authority(self.authority).hex()[:KEY_ID_LENGTH]
 
     @property
     def member(self) -> Member:
@@ -88,8 +103,10 @@ class Credentials:
 
     @property
     def is_renewal_due(self) -> bool:
-        """Whether half of the certificate's lifetime has passed, or the clock was set back to before its start."""
-        return not self._own.not_before <= self._clock() < self._own.renews_at
+        """Whether half of the certificate's lifetime has passed, the clock was set back, or the CA was rotated."""
+        return not (
+            self._own.not_before <= self._clock() < self._own.renews_at and self.is_current(self._certificate)
+        )
 
     @property
     def tls(self) -> TlsIdentity:
@@ -102,12 +119,12 @@ class Credentials:
         return self.revocation_list.document
 
     def read_own_certificate(self, certificate: bytes) -> MemberCertificate:
-        """Parse a certificate that is meant for this node.
+        """Parse a certificate that is meant for this node. After a rotation, it may still be that of an earlier CA.
 
         Raises:
             Unauthorized: The network's CA did not issue it for this node's key.
         """
-        parsed = self._read(certificate)
+        parsed = read_member_certificate(certificate, None if self.rotation else self.authority)
         if parsed.member.id != derive_node_id(self._key.public_key()):
             raise Unauthorized(
                 f"The certificate belongs to the key of node {parsed.member.id}, not to this node's key.",
@@ -128,9 +145,9 @@ class Credentials:
         """Sign `data` with this node's key."""
         return sign_data(self._key, data)
 
-    def verify(self, certificate: bytes, data: bytes, signature: bytes) -> Member:
+    def verify(self, certificate: bytes, data: bytes, signature: bytes, *, allow_retired: bool = False) -> Member:
         """Return the member that signed `data`. See `NodeCredentials.verify`."""
-        parsed = self._read(certificate)
+        parsed = self._read(certificate, allow_retired=allow_retired)
         if not is_signed_by(parsed.public_key, data, signature):
             raise Unauthorized(
                 f"The signature was not made by node {parsed.member.name}.",
@@ -144,11 +161,15 @@ class Credentials:
         return seal_data(self._authority_key, data, context)
 
     def unseal(self, sealed: bytes, context: bytes) -> bytes:
-        """Decrypt data with the CA's key. See `SealingCredentials.unseal`."""
-        if not self._authority_private_key:
+        """Decrypt data with the key of the CA or of an earlier one. See `SealingCredentials.unseal`."""
+        if not self._unsealing_keys:
             name = self.member.name
             raise Forbidden(f"Node {name} is not an admin node.", where=name, hint="Use an admin node.")
-        return unseal_data(decode_private_key(self._authority_private_key), sealed, context)
+        *others, last = map(decode_private_key, self._unsealing_keys)
+        for key in others:
+            with suppress(Unauthorized):
+                return unseal_data(key, sealed, context)
+        return unseal_data(last, sealed, context)
 
     def admit(self, certificate: bytes) -> Member:
         """Return the member if this node may have a link with it now. See `NodeCredentials.admit`."""
@@ -164,16 +185,51 @@ class Credentials:
 
     def is_revoked(self, node_id: str) -> bool:
         """Return whether the node's membership was revoked."""
-        return node_id in self.revocation_list.signatures
+        return node_id in self.revocation_list.signatures or node_id in self._excluded
+
+    def list_revoked(self) -> list[str]:
+        """Return the IDs of the revoked nodes, in order."""
+        return sorted({*self.revocation_list.signatures, *self._excluded})
+
+    def is_current(self, certificate: bytes) -> bool:
+        """Return whether the current CA issued a certificate."""
+        with suppress(Unauthorized):
+            self._read_current(certificate)
+            return True
+        return False
+
+    def add_rotation(self, document: bytes) -> bool:
+        """Switch to a newer CA. See `NodeCredentials.add_rotation`."""
+        return self._accept_rotation(document)
 
     def add_revocations(self, document: bytes) -> bool:
         """Merge and store another node's list. See `NodeCredentials.add_revocations`."""
-        merged = self.revocation_list.merge(document, self._authority_key)
+        try:
+            merged = self.revocation_list.merge(document, self._authority_key)
+        except Unauthorized:
+            if self.rotation is None:
+                raise
+            return False  # an honest member sends the old CA's list until it learns of the rotation
         if merged is self.revocation_list:
             return False
         self._store_revocations(merged)
         self.revocation_list = merged
         return True
+
+    def _read(self, certificate: bytes, *, allow_retired: bool = False) -> MemberCertificate:
+        if self.rotation is None or self.is_current(certificate):
+            return self._read_current(certificate)
+        # The rotation vouches for a kept member's key, name and role. The old CA's signature counts for nothing.
+        parsed = read_member_certificate(certificate, None)
+        member = parsed.member
+        kept = self.rotation.members_by_id.get(member.id)
+        if kept and kept.name == member.name and (kept.admin or not member.admin):
+            return parsed
+        for authority in self.rotation.retired if allow_retired else ():
+            with suppress(Unauthorized):
+                return read_member_certificate(certificate, authority)
+        message = "The certificate is not from the network's current CA, and the last rotation did not keep its node."
+        raise CertificateRetired(message, where=member.id, hint=REVOKED_HINT)
 
     def _check_validity(self, parsed: MemberCertificate) -> None:
         now, name, own_name = self._clock(), parsed.member.name, self.member.name

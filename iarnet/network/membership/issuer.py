@@ -17,15 +17,20 @@ from iarnet.errors import (
     NotFound,
     Unauthorized,
 )
-from iarnet.models.membership import CreatedJoinToken, JoinTokenInfo, RevokedNode
+from iarnet.models.membership import CreatedJoinToken, JoinTokenInfo, KeptMember, RevokedNode
+from iarnet.models.network import Member
 from iarnet.network.membership import certificates
 from iarnet.network.membership.credentials import REVOKED_HINT, Credentials, format_time
+from iarnet.network.membership.encryption import seal_data
 from iarnet.network.membership.member_directory import MemberDirectory
 from iarnet.network.membership.protocol import (
+    AUTHORITY_KEY_CONTEXT,
     AuthorityResponse,
     CertificateResponse,
     RegisterRequest,
     RenewRequest,
+    RotationRequest,
+    RotationResponse,
     check_clocks,
 )
 from iarnet.network.membership.state import MembershipFiles, TokenRecord
@@ -41,9 +46,6 @@ class Issuer:
     """The CA on an admin node.
 
     `lifetime` applies to the certificates that it issues. `on_registered` gets a sentence about each new member.
-
-    Raises:
-        ValueError: The enrollment holds no key, or not the CA's.
     """
 
     def __init__(
@@ -62,7 +64,6 @@ class Issuer:
         self._lifetime = lifetime
         self._clock = clock
         self._on_registered = on_registered
-        self._authority = certificates.load_authority(files.enrollment.authority_key, credentials.authority)
 
     def create_token(self, address: str, *, ttl: timedelta, uses: int, admin: bool) -> CreatedJoinToken:
         """Create a token that is redeemed at `address`, and store its hash.
@@ -79,7 +80,7 @@ class Issuer:
         token_id = derive_token_id(secret)
         record = TokenRecord(secret_hash=hash_secret(secret), admin=admin, uses=uses, expires_at=self._clock() + ttl)
         self._files.update_enrollment(tokens=tokens | {token_id: record})
-        authority_hash = certificates.hash_authority(self._authority.certificate)
+        authority_hash = certificates.hash_authority(self._credentials.authority)
         token = JoinToken(authority_hash, self._credentials.member.id, address, secret)
         info = self._describe_token(token_id, record)
         return CreatedJoinToken(**info.model_dump(), token=token.encode(), join_address=address)
@@ -99,8 +100,13 @@ class Issuer:
     def describe_authority(self) -> AuthorityResponse:
         """Return the CA's certificate and this node's ID and time."""
         return AuthorityResponse(
-            time=self._clock(), authority=self._authority.certificate, node_id=self._credentials.member.id
+            time=self._clock(), authority=self._credentials.authority, node_id=self._credentials.member.id
         )
+
+    def describe_rotation(self, request: RotationRequest) -> RotationResponse:
+        """Return the latest rotation, which names all members, to a present or former member. Raises like `renew`."""
+        self._authenticate(request, allow_retired=True)
+        return RotationResponse(rotation=self._credentials.rotation_document)
 
     def register(self, request: RegisterRequest) -> CertificateResponse:
         """Redeem a token. Repeating a registration with the same key and name takes no further use.
@@ -130,25 +136,27 @@ class Issuer:
         if is_new:
             role = "an admin node" if record.admin else "a member"
             self._on_registered(f"Registered {request.name} ({node_id}) as {role} with join token {token_id}.")
-        response = self._issue(public_key, request.name, admin=record.admin)
-        return response.model_copy(update={"authority_key": enrollment.authority_key}) if record.admin else response
+        response = self._issue(public_key, request.name, admin=record.admin, with_keys=record.admin)
+        return response.model_copy(
+            update={"recovery_public_key": enrollment.recovery_public_key, "rotation": enrollment.rotation}
+        )
 
     def renew(self, request: RenewRequest) -> CertificateResponse:
         """Issue a new certificate with the key, name and role of the presented one, even if that has expired.
+
+        If the current CA did not issue it, the latest rotation must list the key, and gives the name and role.
 
         Raises:
             Unauthorized: The certificate is foreign, or the caller does not hold its key.
             MembershipRevoked: The node was revoked.
             ClockSkew: The clocks differ too much.
         """
-        check_clocks(admin_time=self._clock(), node_time=request.time)
-        authority = self._authority.certificate
-        member = self._credentials.verify(
-            request.certificate, request.encode_signed_data(authority), request.signature
-        )
+        member = self._authenticate(request)
         self._require_trusted_issuer()
         self._require_not_revoked(member.id, member.name)
-        return self._issue(certificates.read_public_key(request.certificate), member.name, admin=member.admin)
+        public_key = certificates.read_public_key(request.certificate)
+        with_keys = member.admin and not self._credentials.is_current(request.certificate)
+        return self._issue(public_key, member.name, admin=member.admin, with_keys=with_keys)
 
     def revoke(self, node: str) -> RevokedNode:
         """Revoke the node with this name or ID. An ID need not be known here.
@@ -163,19 +171,33 @@ class Issuer:
             hint = "Run `iarnet network leave`, or revoke this node on another admin node."
             raise Conflict("A node cannot revoke itself.", where=node, hint=hint)
         name, is_admin = self._directory.list_names().get(node_id, ""), self._directory.is_admin(node_id)
-        revocations = self._credentials.revocation_list.add(node_id, self._authority.key)
+        revocations = self._credentials.revocation_list.add(node_id, self._load_authority().key)
         self._credentials.add_revocations(revocations.document)
         warnings = []
         if is_admin:
             warnings.append(
                 f"{name} was an admin node and still holds the key of the network's CA, with which it can create "
-                "new members and revoke others. If it is compromised, create a new network."
+                "new members and revoke others. Replace that key now with `iarnet network rotate-ca`."
             )
         if not name:
             warnings.append("This node knows no member with that ID. Check it with `iarnet peers`.")
         if not self._directory.list_connected_names(excluding=node_id):
             warnings.append("No other member is connected. Members learn of the revocation when they reconnect.")
         return RevokedNode(id=node_id, name=name, revocation_version=revocations.version, warnings=tuple(warnings))
+
+    def _load_authority(self) -> certificates.Authority:
+        return certificates.load_authority(self._files.enrollment.authority_key, self._credentials.authority)
+
+    def _authenticate(self, request: RenewRequest, *, allow_retired: bool = False) -> Member | KeptMember:
+        check_clocks(admin_time=self._clock(), node_time=request.time)
+        credentials = self._credentials
+        data = request.encode_signed_data(credentials.authority)
+        if credentials.rotation and not credentials.is_current(request.certificate):
+            claimed = certificates.read_member_certificate(request.certificate, None)
+            kept = credentials.rotation.members_by_id.get(claimed.member.id)
+            if kept and certificates.is_signed_by(claimed.public_key, data, request.signature):
+                return kept
+        return credentials.verify(request.certificate, data, request.signature, allow_retired=allow_retired)
 
     def _list_retained_tokens(self) -> dict[str, TokenRecord]:
         oldest = self._clock() - _TOKEN_RETENTION
@@ -198,7 +220,7 @@ class Issuer:
         except ValueError as error:
             hint = "Send an ECDSA P-256 key as a DER SubjectPublicKeyInfo."
             raise InvalidInput("The public key is invalid.", where="public_key", hint=hint) from error
-        data = request.encode_signed_data(self._authority.certificate)
+        data = request.encode_signed_data(self._credentials.authority)
         if not certificates.is_signed_by(public_key, data, request.signature):
             hint = "Sign the request with the key that is being registered."
             raise Unauthorized("The signature does not match the public key.", where="signature", hint=hint)
@@ -225,6 +247,9 @@ class Issuer:
         own = self._credentials.member
         if self._credentials.is_revoked(own.id):
             raise Conflict(f"The admin node {own.name} was revoked.", where=own.name, hint="Use another admin node.")
+        if not self._files.enrollment.authority_key:
+            message = f"The admin node {own.name} has not received the key of the new CA yet."
+            raise Conflict(message, where=own.name, hint="Run `iarnet network renew` on it.")
 
     def _require_not_revoked(self, node_id: str, name: str) -> None:
         if self._credentials.is_revoked(node_id):
@@ -253,13 +278,18 @@ class Issuer:
             raise Conflict(f"{len(found)} members are named {node}.", where=node, hint=hint)
         return found[0]
 
-    def _issue(self, public_key: certificates.PublicKey, name: str, *, admin: bool) -> CertificateResponse:
+    def _issue(
+        self, public_key: certificates.PublicKey, name: str, *, admin: bool, with_keys: bool
+    ) -> CertificateResponse:
+        enrollment = self._files.enrollment
+        keys = (*enrollment.retired_keys, enrollment.authority_key) if with_keys else ()
         node_id = certificates.derive_node_id(public_key)
         return CertificateResponse(
             node_id=node_id,
-            certificate=self._authority.issue(
+            certificate=self._load_authority().issue(
                 public_key, name, admin=admin, now=self._clock(), lifetime=self._lifetime
             ),
+            sealed_keys=tuple(seal_data(public_key, key, AUTHORITY_KEY_CONTEXT) for key in keys),
             revocations=self._credentials.revocations,
             seed_addresses=self._directory.list_seed_addresses(excluding=node_id),
             admin_addresses=self._directory.list_admin_addresses(),

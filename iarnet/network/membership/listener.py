@@ -160,6 +160,8 @@ class JoinListener:
                 return self._issuer.register(_parse_body(protocol.RegisterRequest, body))
             case "POST", protocol.RENEW_PATH:
                 return self._issuer.renew(_parse_body(protocol.RenewRequest, body))
+            case "POST", protocol.ROTATION_PATH:
+                return self._issuer.describe_rotation(_parse_body(protocol.RotationRequest, body))
         raise NotFound("This port only registers nodes and renews certificates.", where="path", hint=_REQUEST_HINT)
 
 

@@ -33,7 +33,12 @@ class MemberDirectory:
         """Return the names of all known members by ID, including this node and revoked ones."""
         own = self._credentials.member
         gossiped = {peer.info.id: peer.info.name for peer in self._list_peers() if peer.verified}
-        return self._files.enrollment.registered_names | gossiped | {own.id: own.name}
+        return self.list_recorded_names() | gossiped | {own.id: own.name}
+
+    def list_recorded_names(self) -> dict[str, str]:
+        """Return the names by ID that no other holder of the CA's key can have invented."""
+        kept = self._credentials.rotation.members if self._credentials.rotation else ()
+        return {each.id: each.name for each in kept} | self._files.enrollment.registered_names
 
     def find_ids(self, name: str) -> list[str]:
         """Return the members that hold a name. A stopped node keeps its name until it is revoked."""
@@ -43,8 +48,10 @@ class MemberDirectory:
     def is_admin(self, node_id: str) -> bool:
         """Return whether another node is known to hold the CA's key."""
         tokens = self._files.enrollment.tokens.values()
+        kept = self._credentials.rotation.members_by_id.get(node_id) if self._credentials.rotation else None
         return (
             node_id in self._files.enrollment.admin_addresses
+            or (kept is not None and kept.admin)
             or any(peer.info.id == node_id and peer.info.mode == "Master" for peer in self._list_peers())
             or any(token.admin and node_id in token.redeemed_by for token in tokens)
         )
@@ -75,6 +82,25 @@ class MemberDirectory:
             addresses[node_id] = addresses.get(node_id) or address
         usable = (item for item in addresses.items() if item[1] and not self._credentials.is_revoked(item[0]))
         return dict(islice(usable, MAX_ADMIN_ADDRESSES))
+
+    def list_issuers(self) -> list[tuple[str, str]]:
+        """Return the IDs and join addresses of the other admin nodes, in the order in which to ask for a renewal."""
+        credentials, issuers = self._credentials, list(self.list_admin_addresses().items())
+        if (rotation := credentials.rotation) and not credentials.is_current(credentials.certificate):
+            # At first, only its creator has the new key.
+            issuers.insert(0, (rotation.issuer_id, rotation.issuer_address))
+        return [each for each in dict.fromkeys(issuers) if each[0] != credentials.member.id]
+
+    def list_rotation_sources(self) -> tuple[str, ...]:
+        """Return the join addresses of other nodes that may know of a rotation, the longest known first."""
+        enrollment = self._files.enrollment
+        known = (
+            *enrollment.rotation_sources,
+            *enrollment.admin_addresses.values(),
+            *self.list_admin_addresses().values(),
+        )
+        own = self._get_join_address()
+        return tuple(address for address in dict.fromkeys(known) if address != own)
 
     def _list_members(self) -> list[Peer]:
         """Return the verified peers that are not revoked, running ones first."""

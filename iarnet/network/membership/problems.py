@@ -33,15 +33,15 @@ def list_member_problems(
         message = f"The network knows this node as {member.name}, not as {node_name}."
         hint = "To rename the node, leave and join again with a new token."
         problems.append(InvalidConfig(message, where="node_name", hint=hint))
-    if unused_token and not _is_token_of(unused_token, credentials.authority):
+    if unused_token and not _is_token_of(unused_token, credentials.authorities):
         message = "network.join_token is ignored: it is not a token of the network that this node belongs to."
         hint = "Remove the setting, or run `iarnet network leave` and `iarnet network join TOKEN`."
         problems.append(InvalidConfig(message, where="network.join_token", hint=hint))
     return problems
 
 
-def _is_token_of(text: str, authority: bytes) -> bool:
+def _is_token_of(text: str, authorities: tuple[bytes, ...]) -> bool:
     try:
-        return parse_token(text).authority_hash == hash_authority(authority)
+        return parse_token(text).authority_hash in map(hash_authority, authorities)
     except IarnetError:
         return False

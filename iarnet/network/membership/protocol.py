@@ -16,6 +16,8 @@ from iarnet.network.membership.state import Base64
 AUTHORITY_PATH = "/nodes/authority"
 REGISTER_PATH = "/nodes/register"
 RENEW_PATH = "/nodes/renew"
+ROTATION_PATH = "/nodes/rotation"
+AUTHORITY_KEY_CONTEXT = b"iarnet CA key"
 
 
 class Message(Value):
@@ -61,12 +63,30 @@ class RenewRequest(SignedRequest):
     certificate: Base64
 
 
+class RotationRequest(RenewRequest):
+    """The body of `POST /nodes/rotation`. Its signature is not valid for a renewal."""
+
+
+class RotationResponse(Value):
+    """The signed document of the CA's latest rotation, or empty."""
+
+    rotation: Base64
+
+
 class CertificateResponse(Value):
-    """The answer to a registration or a renewal. Only a registration with an admin token gets `authority_key`."""
+    """The answer to a registration or a renewal.
+
+    Attributes:
+        sealed_keys: For an admin node that joins or has an earlier CA's certificate, the keys of all CAs, ending with
+            the current one. They are encrypted to the node's key, so replaying its request reveals nothing.
+        recovery_public_key: Only for a registration, like `rotation`.
+    """
 
     node_id: str
     certificate: Base64
-    authority_key: Base64 = Field(default=b"", repr=False)
+    sealed_keys: tuple[Base64, ...] = ()
+    recovery_public_key: str = ""
+    rotation: Base64 = b""
     revocations: Base64
     seed_addresses: tuple[str, ...]
     admin_addresses: dict[str, str]

@@ -3,7 +3,7 @@
 import asyncio
 from collections.abc import Callable, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 from functools import partial
 from pathlib import Path
@@ -27,23 +27,30 @@ from iarnet.models.membership import (
     AccessListName,
     CreatedJoinToken,
     JoinTokenInfo,
+    KeptMember,
     MembershipProblem,
     MembershipStatus,
     RevokedNode,
+    RotationCandidate,
 )
+from iarnet.models.network import KEY_ID_LENGTH, Peer
 from iarnet.network.addresses import filter_peer_addresses, parse_peer_address
 from iarnet.network.advertised_address import resolve_advertised_address
 from iarnet.network.membership import certificates
 from iarnet.network.membership.access_policy import PolicyChanges
 from iarnet.network.membership.client import JoinClient
 from iarnet.network.membership.credentials import Credentials, format_time
+from iarnet.network.membership.encryption import unseal_data
 from iarnet.network.membership.hooks import NetworkHooks
 from iarnet.network.membership.issuer import Issuer
 from iarnet.network.membership.listener import JoinListener
-from iarnet.network.membership.member_directory import MemberDirectory
+from iarnet.network.membership.member_directory import MAX_ADMIN_ADDRESSES, MemberDirectory
 from iarnet.network.membership.problems import list_member_problems
-from iarnet.network.membership.protocol import CertificateResponse, RenewRequest
+from iarnet.network.membership.protocol import AUTHORITY_KEY_CONTEXT, CertificateResponse, RenewRequest
 from iarnet.network.membership.revocations import RevocationList
+from iarnet.network.membership.rotation import NEW_RECOVERY_KEY_HINT, derive_public_key, generate_recovery_key
+from iarnet.network.membership.rotation_check import RotationCheck
+from iarnet.network.membership.rotator import Rotator
 from iarnet.network.membership.state import Enrollment, MembershipFiles
 from iarnet.network.membership.tokens import hash_token, parse_token
 
@@ -60,6 +67,7 @@ class _Member:
 
     credentials: Credentials
     directory: MemberDirectory
+    rotator: Rotator
     issuer: Issuer | None
 
 
@@ -99,6 +107,7 @@ class Membership:
         self._files.update(policy_changes=self._files.state.policy_changes.drop_redundant(settings))
         self.node_id = certificates.derive_node_id(self._files.key.public_key())
         self._client = JoinClient(self._files.key, clock)
+        self._rotation_check = RotationCheck(self._client, self._notify)
         self._listener: JoinListener | None = None
         self._lock = asyncio.Lock()
         self._wake = asyncio.Event()
@@ -128,13 +137,18 @@ class Membership:
     @property
     def join_address(self) -> str:
         """The `host:port` at which this admin node issues certificates, or empty."""
-        if self._listener is None:
-            return ""
-        bound, configured = self._listener.address, self._settings.join_advertise_addr
-        if not configured and self._settings.advertise_addr:
-            # Only the host carries over; `none` does too.
-            configured = str(parse_advertised_address(self._settings.advertise_addr)).rpartition(":")[0]
-        return resolve_advertised_address(configured, bound)
+        return self._resolve_join_address(self._listener)
+
+    @property
+    def ca_id(self) -> str:
+        """The short name of the network's CA once this node has a certificate from it, or empty."""
+        credentials = self.credentials
+        return credentials.authority_id if credentials and credentials.is_current(credentials.certificate) else ""
+
+    @property
+    def recovery_key_id(self) -> str:
+        """The short name of the recovery key that this node trusts, or empty."""
+        return self._files.enrollment.recovery_public_key[:KEY_ID_LENGTH] if self._member else ""
 
     @property
     def seed_addresses(self) -> tuple[str, ...]:
@@ -172,12 +186,15 @@ class Membership:
         return status.model_copy(
             update={
                 "role": "admin" if self._member.issuer else "member",
-                "network_id": certificates.hash_authority(credentials.authority).hex(),
+                "network_id": certificates.hash_authority(credentials.authorities[0]).hex(),
+                "recovery_public_key": self._files.enrollment.recovery_public_key,
+                "ca_rotated_at": credentials.rotation.created_at if credentials.rotation else None,
+                "pending_rotation": tuple(self._member.rotator.list_pending_names(self._list_peers())),
                 "certificate_expires_at": credentials.member.expires_at,
                 "certificate_renews_at": credentials.renews_at,
                 "join_address": self.join_address,
                 "connected_peers": tuple(self._member.directory.list_connected_names()),
-                "revoked": tuple(sorted(credentials.revocation_list.signatures)),
+                "revoked": tuple(credentials.list_revoked()),
                 "revocation_version": credentials.revocation_list.version,
             }
         )
@@ -201,10 +218,11 @@ class Membership:
                     async with asyncio.timeout(pause_s):
                         await self._wake.wait()
         finally:
+            await self._rotation_check.aclose()
             await self._close_listener()
 
-    async def create_network(self, *, actor: str = SYSTEM_ACTOR) -> None:
-        """Create a network with this node as its first admin node.
+    async def create_network(self, *, actor: str = SYSTEM_ACTOR) -> str:
+        """Create a network with this node as its first admin node, and return the recovery key, which is not stored.
 
         Raises:
             Conflict: The node is already a member, or the join listener's port is in use.
@@ -217,7 +235,9 @@ class Membership:
             listener = self._bind_listener()
             now = self._clock()
             authority = certificates.create_authority(now)
+            recovery_key = generate_recovery_key()
             enrollment = Enrollment(
+                recovery_public_key=derive_public_key(recovery_key),
                 authority=authority.certificate,
                 authority_key=certificates.encode_private_key(authority.key),
                 certificate=authority.issue(
@@ -232,6 +252,7 @@ class Membership:
                 raise
             await self._become_member(listener)
         self._record_event("network.created", "Created a network.", actor)
+        return recovery_key
 
     async def join(self, token: str, *, timeout_s: float, actor: str = SYSTEM_ACTOR) -> None:
         """Redeem a token, then wait up to `timeout_s` seconds for a link to a member.
@@ -290,16 +311,73 @@ class Membership:
             await self._notify()
         self._record_event("network.left", "Left the network.", actor)
 
-    async def renew(self, *, actor: str = SYSTEM_ACTOR) -> None:
+    async def renew(self, *, address: str = "", actor: str = SYSTEM_ACTOR) -> None:
         """Get a new certificate now, from this node's own CA key or from any admin node.
+
+        It first asks for a rotation of the CA. `address` is a join address to use instead of the known ones.
 
         Raises:
             Conflict: The node is not a member.
             IarnetError: No admin node issued a certificate. The old one stays in use.
         """
+        member, address = self._require_member(), address and str(parse_peer_address(address))
+        sources = [address] if address else member.directory.list_rotation_sources()
+        await self._rotation_check.run(member.credentials, sources)
         async with self._lock:
-            await self._renew(self._require_member(), actor)
+            await self._renew(self._require_member(), actor, address)
         self._wake.set()
+
+    def list_rotation_candidates(self, stored_peers: Sequence[Peer] = ()) -> list[RotationCandidate]:
+        """Return the other nodes that a rotation can keep. Raises `Conflict` unless this node is a member.
+
+        `stored_peers` adds the offline nodes that gossip has forgotten in a restart.
+        """
+        return self._require_member().rotator.list_candidates([*stored_peers, *self._list_peers()])
+
+    async def rotate_authority(
+        self,
+        recovery_key: str,
+        others: Sequence[KeptMember],
+        stored_peers: Sequence[Peer] = (),
+        *,
+        actor: str = SYSTEM_ACTOR,
+    ) -> None:
+        """Replace the network's CA. This node becomes an admin node, `others` stay members, and the rest is revoked.
+
+        Raises:
+            Conflict: The node is not a member, or has no join address.
+            IarnetError: See `Rotator.check_request`. Nothing has changed.
+        """
+        async with self._lock:
+            member, peers = self._require_member(), [*stored_peers, *self._list_peers()]
+            member.rotator.check_request(recovery_key, others, peers)
+            revoked = member.credentials.list_revoked()
+            bound = None if self._listener else self._bind_listener()
+            try:
+                if not (address := self._resolve_join_address(self._listener or bound)):
+                    raise Conflict(
+                        "This node has no join address, so no member could get a new certificate.",
+                        where="network.join_listen_addr",
+                        hint="Rotate the CA on a node whose join port all members can reach.",
+                    )
+                member.rotator.rotate(
+                    recovery_key, others, peers, join_address=address, now=self._clock(), lifetime=self._lifetime
+                )
+            except IarnetError:
+                if bound:
+                    await bound.aclose()
+                raise
+            self._record_rotation(member, revoked, actor)
+            await self._apply_certificate(member, bound)
+
+    async def trust_recovery_key(self, public_key: str, *, actor: str = SYSTEM_ACTOR) -> None:
+        """Let only this key authorize rotations on this node. Raises `Conflict` unless the node is a member."""
+        member = self._require_member()
+        self._files.update_enrollment(recovery_public_key=public_key)
+        self._failures.pop("rotation", None)
+        self._record_event("network.recovery_key_changed", f"Trusted the recovery key {public_key}.", actor)
+        await self._notify()
+        await self._rotation_check.run(member.credentials, member.directory.list_rotation_sources())
 
     def create_token(self, *, ttl: timedelta, uses: int, admin: bool, actor: str = SYSTEM_ACTOR) -> CreatedJoinToken:
         """Create a join token that is redeemed at this node.
@@ -373,35 +451,60 @@ class Membership:
         self._on_event(kind, message, actor)
 
     def _load_member(self) -> _Member:
-        enrollment = self._files.enrollment
-        credentials = Credentials(
+        credentials: Credentials = Credentials(
             self._files.key,
-            enrollment.certificate,
-            enrollment.authority,
+            self._files.enrollment,
             self._clock,
-            authority_key=enrollment.authority_key,
-            revocations=enrollment.revocations,
+            accept_rotation=lambda document: self._accept_rotation(credentials, document),
             store_revocations=lambda revocations: self._store_revocations(credentials, revocations),
         )
         credentials.access_lists = self._files.state.policy_changes.resolve_lists(self._settings)
         directory = MemberDirectory(
             self._files,
             credentials,
-            list_peers=lambda: self.hooks.list_peers() if self.hooks else (),
+            list_peers=self._list_peers,
             get_address=self._get_address,
             get_join_address=lambda: self.join_address,
         )
-        issuer = None
-        if enrollment.authority_key:
-            issuer = Issuer(
-                self._files,
-                credentials,
-                directory,
-                lifetime=self._lifetime,
-                clock=self._clock,
-                on_registered=partial(self._record_event, "network.node_registered"),
-            )
-        return _Member(credentials, directory, issuer)
+        rotator = Rotator(self._files, credentials, directory)
+        return _Member(credentials, directory, rotator, self._create_issuer(credentials, directory))
+
+    def _create_issuer(self, credentials: Credentials, directory: MemberDirectory) -> Issuer | None:
+        if not credentials.member.admin:
+            return None
+        return Issuer(
+            self._files,
+            credentials,
+            directory,
+            lifetime=self._lifetime,
+            clock=self._clock,
+            on_registered=partial(self._record_event, "network.node_registered"),
+        )
+
+    def _list_peers(self) -> Sequence[Peer]:
+        return self.hooks.list_peers() if self.hooks else ()
+
+    def _accept_rotation(self, credentials: Credentials, document: bytes) -> bool:
+        if self._member is None or credentials is not self.credentials:
+            return False
+        revoked = credentials.list_revoked()
+        try:
+            is_new = self._member.rotator.accept(document)
+        except IarnetError as error:
+            self._record_failure("rotation", "", error)
+            raise
+        if is_new:
+            self._record_rotation(self._member, revoked, SYSTEM_ACTOR)
+            self._has_new_revocations = True
+            self._wake.set()
+        return is_new
+
+    def _record_rotation(self, member: _Member, revoked_before: Sequence[str], actor: str) -> None:
+        self._failures.pop("rotation", None)
+        message = f"Switched to the new CA {member.credentials.authority_id}."
+        if reinstated := [node_id for node_id in revoked_before if not member.credentials.is_revoked(node_id)]:
+            message += f" These nodes are no longer revoked: {', '.join(reinstated)}."
+        self._record_event("network.ca_rotated", message, actor)
 
     def _store_revocations(self, credentials: Credentials, revocations: RevocationList) -> None:
         # Gossip may still hold the credentials of a network that the node has left.
@@ -429,7 +532,10 @@ class Membership:
         if self._member is None:
             return await self._join_with_configured_token()
         member = self._member
-        is_done = True
+        is_done, directory = True, member.directory
+        sources = directory.list_rotation_sources()
+        is_cut_off = not directory.list_running_admins() or bool(directory.list_peer_problems())
+        self._rotation_check.start_if_due(member.credentials, sources, is_urgent=is_cut_off)
         if member.credentials.is_renewal_due and not member.credentials.is_revoked(self.node_id):
             try:
                 await self._renew(member, SYSTEM_ACTOR)
@@ -441,7 +547,10 @@ class Membership:
         if self._has_new_revocations:
             await self._notify()
         with suppress(StoreUnavailable):  # the next check tries again
-            self._files.update_enrollment(admin_addresses=member.directory.list_admin_addresses())
+            self._files.update_enrollment(
+                admin_addresses=directory.list_admin_addresses(),
+                rotation_sources=directory.list_rotation_sources()[:MAX_ADMIN_ADDRESSES],
+            )
         return is_done and "listener" not in self._failures
 
     def _time_until_next_check(self) -> float:
@@ -476,32 +585,32 @@ class Membership:
         enrollment = Enrollment(
             authority=authority,
             certificate=response.certificate,
-            authority_key=response.authority_key,
+            recovery_public_key=response.recovery_public_key,
+            rotation=response.rotation,
             revocations=response.revocations,
             seed_addresses=tuple(filter_peer_addresses(response.seed_addresses)),
             admin_addresses=response.admin_addresses | {token.issuer_id: token.address},
         )
-        self._check_enrollment(enrollment, token.address)
+        enrollment = self._complete_enrollment(enrollment, response, token.address)
         self._files.update(enrollment=enrollment, spent_tokens=self._add_spent_token(text))
         await self._become_member()
-        role = "an admin node" if response.authority_key else "a member"
+        role = "an admin node" if enrollment.authority_key else "a member"
         self._record_event("network.joined", f"Joined a network as {role}, at {token.address}.", actor)
 
-    def _check_enrollment(self, enrollment: Enrollment, address: str) -> None:
-        """Refuse to store what the node could not load at its next start."""
+    def _complete_enrollment(self, enrollment: Enrollment, response: CertificateResponse, address: str) -> Enrollment:
+        """Add the CA's keys from a response, and refuse to store what the node could not load at its next start."""
         try:
-            Credentials(
-                self._files.key,
-                enrollment.certificate,
-                enrollment.authority,
-                self._clock,
-                revocations=enrollment.revocations,
-            )
-            if enrollment.authority_key:
-                certificates.load_authority(enrollment.authority_key, enrollment.authority)
+            if response.sealed_keys:
+                *retired, key = (unseal_data(self._files.key, k, AUTHORITY_KEY_CONTEXT) for k in response.sealed_keys)
+                retired_keys = tuple(dict.fromkeys((*enrollment.retired_keys, *retired)))
+                enrollment = enrollment.model_copy(update={"authority_key": key, "retired_keys": retired_keys})
+            # The CA may have been rotated while the request was under way.
+            certificates.read_member_certificate(enrollment.certificate, enrollment.authority)
+            Credentials(self._files.key, enrollment, self._clock)
         except (Unauthorized, ValueError) as error:
             hint = "Check `iarnet network status` on the admin node."
             raise Conflict(f"The admin node sent unusable credentials: {error}", where=address, hint=hint) from error
+        return enrollment
 
     def _add_spent_token(self, token: str) -> tuple[str, ...]:
         return tuple(sorted({*self._files.state.spent_tokens, *([hash_token(token)] if token else [])}))
@@ -532,27 +641,27 @@ class Membership:
         ]
         return " ".join([*(error.message for error in hooks.list_problems()), *reasons])
 
-    async def _renew(self, member: _Member, actor: str) -> None:
+    async def _renew(self, member: _Member, actor: str, address: str = "") -> None:
         credentials = member.credentials
-        if member.issuer:
+        if member.issuer and self._files.enrollment.authority_key and not address:
             request = RenewRequest(time=self._clock(), certificate=credentials.certificate)
-            self._use_renewal(credentials, member.issuer.renew(request.sign(self._files.key, credentials.authority)))
+            response = member.issuer.renew(request.sign(self._files.key, credentials.authority))
+            self._use_renewal(credentials, response, self.name)
         else:
-            await self._renew_at_admin_node(member)
-        self._failures.pop("renewal", None)
-        await self._notify()
+            await self._renew_at_admin_node(member, [("", address)] if address else member.directory.list_issuers())
+        await self._apply_certificate(member)
         expiry = format_time(credentials.member.expires_at)
         self._record_event("network.certificate_renewed", f"Renewed the certificate until {expiry}.", actor)
 
-    async def _renew_at_admin_node(self, member: _Member) -> None:
+    async def _renew_at_admin_node(self, member: _Member, issuers: Sequence[tuple[str, str]]) -> None:
         credentials = member.credentials
         errors: list[IarnetError] = []
-        for admin_id, address in member.directory.list_admin_addresses().items():
+        for admin_id, address in issuers:
             try:
                 response = await self._client.renew(
                     admin_id, address, certificate=credentials.certificate, authority=credentials.authority
                 )
-                return self._use_renewal(credentials, response)
+                return self._use_renewal(credentials, response, address)
             except IarnetError as error:
                 errors.append(error)
         # A refusal says more than an admin node that is down.
@@ -560,19 +669,39 @@ class Membership:
         hint = "Start an admin node, or leave and join again with a new token."
         raise errors[0] if errors else NodeUnreachable("No admin node is known.", where="admin nodes", hint=hint)
 
-    def _use_renewal(self, credentials: Credentials, response: CertificateResponse) -> None:
-        credentials.read_own_certificate(response.certificate)
+    def _use_renewal(self, credentials: Credentials, response: CertificateResponse, address: str) -> None:
         credentials.add_revocations(response.revocations)
         enrollment = self._files.enrollment
         seeds = filter_peer_addresses((*response.seed_addresses, *enrollment.seed_addresses), limit=16)
-        self._files.update_enrollment(
-            certificate=response.certificate,
-            seed_addresses=tuple(seeds),
-            admin_addresses=enrollment.admin_addresses | response.admin_addresses,
-        )
-        credentials.replace_certificate(response.certificate)
-        if self._listener:
-            self._listener.use_certificate(credentials.tls.certificate, self._files.key_file)
+        changes = {
+            "certificate": response.certificate,
+            "seed_addresses": tuple(seeds),
+            "admin_addresses": enrollment.admin_addresses | response.admin_addresses,
+        }
+        enrollment = self._complete_enrollment(enrollment.model_copy(update=changes), response, address)
+        self._files.update(enrollment=enrollment)
+        credentials.load(enrollment)
+
+    async def _apply_certificate(self, member: _Member, listener: JoinListener | None = None) -> None:
+        """Serve and advertise a new certificate, whose role a rotation may have changed."""
+        self._failures.pop("renewal", None)
+        self._member = replace(member, issuer=self._create_issuer(member.credentials, member.directory))
+        if self._member.issuer is None:
+            await self._close_listener()
+        elif self._listener:
+            self._listener.use_certificate(member.credentials.tls.certificate, self._files.key_file)
+        else:
+            self._open_listener(listener)
+        await self._notify()
+
+    def _resolve_join_address(self, listener: JoinListener | None) -> str:
+        if listener is None:
+            return ""
+        configured = self._settings.join_advertise_addr
+        if not configured and self._settings.advertise_addr:
+            # Only the host carries over; `none` does too.
+            configured = str(parse_advertised_address(self._settings.advertise_addr)).rpartition(":")[0]
+        return resolve_advertised_address(configured, listener.address)
 
     def _bind_listener(self) -> JoinListener | None:
         if self._settings.join_listen_addr == "none":
@@ -627,6 +756,9 @@ class Membership:
         problems = [*self._failures.values(), *(self.hooks.list_problems() if self.hooks else ())]
         if self._member is None:
             return problems
+        if not self.recovery_key_id:
+            message = "This node trusts no recovery key, so the network's CA cannot be rotated."
+            problems.append(Conflict(message, where="recovery key", hint=NEW_RECOVERY_KEY_HINT))
         return problems + list_member_problems(
             self._member.credentials,
             self._member.directory,

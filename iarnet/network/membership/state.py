@@ -42,6 +42,11 @@ class Enrollment(Value):
         admin_addresses: Join addresses by node ID. A node whose certificate expired has no other way to find one.
         tokens: The join tokens that this node issued, by ID.
         registered_names: Names by node ID, of the nodes that registered here.
+        recovery_public_key: The key that must sign a rotation of the CA. After joining, only an operator changes it.
+        rotation: The signed document of the latest rotation, or empty.
+        retired_keys: On an admin node, the keys of earlier CAs, which decrypt the records of lost controllers.
+        excluded: The nodes that this node knew and that the rotation did not keep. They count as revoked.
+        rotation_sources: The first join addresses seen under this CA. Its key can neither revoke nor displace them.
     """
 
     authority: Base64
@@ -52,6 +57,11 @@ class Enrollment(Value):
     admin_addresses: dict[str, str] = {}
     tokens: dict[str, TokenRecord] = {}
     registered_names: dict[str, str] = {}
+    recovery_public_key: str = ""
+    rotation: Base64 = b""
+    retired_keys: tuple[Base64, ...] = Field(default=(), repr=False)
+    excluded: tuple[str, ...] = ()
+    rotation_sources: tuple[str, ...] = ()
 
 
 class MembershipState(Value):

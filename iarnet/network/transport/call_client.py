@@ -72,7 +72,8 @@ class CallClient:
             async with require_access(check):
                 connection = await stack.enter_async_context(self._borrow(node_id, location))
                 stream = await self._start_stream(stack, connection, location.name, method, provider_id)
-            await stack.enter_async_context(watch_access(check, stream.fail))
+            recheck = partial(self._check_stream, node_id, location, connection)
+            await stack.enter_async_context(watch_access(recheck, stream.fail))
             # An early error is raised by `receive`, after the messages that preceded it.
             with suppress(IarnetError):
                 await stream.send(payload)
@@ -153,6 +154,12 @@ class CallClient:
 
     def _borrow(self, node_id: str, known: MemberLocation) -> AbstractAsyncContextManager[Connection]:
         return self._pool.borrow(node_id, lambda: self._locate(node_id) or known)
+
+    def _check_stream(self, node_id: str, known: MemberLocation, connection: Connection) -> None:
+        self._admit(node_id, known)
+        # Only the CA vouched for the other end: gRPC does not show a client the server's key.
+        if connection.identity.authority != self._credentials.tls.authority:
+            raise create_lost_error(known.name, "the network's CA was rotated")
 
     def _admit(self, node_id: str, known: MemberLocation) -> None:
         self._credentials.admit((self._locate(node_id) or known).certificate)

@@ -107,7 +107,8 @@ class GrpcDialer:
             return Unauthorized(
                 message,
                 where=address,
-                hint=f"Check the address. To move the node here, run `iarnet network leave` on it. {_JOIN_HINT}",
+                hint="Check the address. If either node has missed a rotation of the CA, run `iarnet network renew` "
+                f"there. To move the node here, run `iarnet network leave` on it. {_JOIN_HINT}",
             )
         if failure.code() == grpc.StatusCode.UNIMPLEMENTED:
             message = f"The node at {address} uses another protocol version: it does not serve {PEER_SERVICE}."

@@ -17,6 +17,7 @@ from iarnet.models.network import Member
 from iarnet.network.base import PeerStream
 from iarnet.network.membership.certificates import decode_private_key
 from iarnet.network.membership.credentials import Credentials
+from iarnet.network.membership.state import Enrollment
 from tests.support.network.member_credentials import now
 from tests.support.network.members import DEADLINE_S, RunningMember
 from tests.support.network.network_credentials import InMemoryNetwork
@@ -62,7 +63,9 @@ class MemberProcess:
 
 
 def run_member(host: Host, seed: Host, identity: tuple[bytes, bytes, bytes], pipe: Connection) -> None:
-    credentials = Credentials(decode_private_key(identity[0]), *identity[1:], now)
+    credentials = Credentials(
+        decode_private_key(identity[0]), Enrollment(certificate=identity[1], authority=identity[2]), now
+    )
     with host.enter():
         asyncio.run(answer_test(RunningMember(credentials, f"{host.ip}:{PORT}", [f"{seed.ip}:{PORT}"]), pipe))
 

@@ -22,7 +22,7 @@ from iarnet.errors import (
 )
 from iarnet.models.network import Member
 from iarnet.network.base import MAX_MESSAGE_BYTES, MAX_PAYLOAD_BYTES, MemberLocation, PeerStream
-from iarnet.network.membership.credentials import AccessLists
+from iarnet.network.membership.access_policy import AccessLists
 from iarnet.network.transport import connections, relay
 from iarnet.network.transport.call_client import CallClient
 from iarnet.network.transport.connections import ConnectionPool, list_direct_routes

@@ -2,8 +2,10 @@
 
 from datetime import UTC, datetime, timedelta
 
+from iarnet.network.membership.access_policy import AccessLists
 from iarnet.network.membership.certificates import create_authority, generate_key, read_public_key
-from iarnet.network.membership.credentials import AccessLists, Credentials
+from iarnet.network.membership.credentials import Credentials
+from iarnet.network.membership.state import Enrollment
 
 _LIFETIME = timedelta(days=30)
 
@@ -21,7 +23,7 @@ class Network:
     def add(self, name: str, issued_in: timedelta = timedelta()) -> Credentials:
         key = generate_key()
         issued = self._authority.issue(key.public_key(), name, admin=False, now=now() + issued_in, lifetime=_LIFETIME)
-        return Credentials(key, issued, self._authority.certificate, now)
+        return Credentials(key, Enrollment(certificate=issued, authority=self._authority.certificate), now)
 
     def renew(self, credentials: Credentials) -> None:
         key, name = read_public_key(credentials.certificate), credentials.member.name

@@ -6,6 +6,7 @@ from datetime import UTC, datetime, timedelta
 from iarnet.network.membership.certificates import create_authority, encode_private_key, generate_key
 from iarnet.network.membership.credentials import Credentials
 from iarnet.network.membership.revocations import RevocationList
+from iarnet.network.membership.state import Enrollment
 
 
 class InMemoryNetwork:
@@ -27,7 +28,10 @@ class InMemoryNetwork:
         now = issued_at or self.clock()
         certificate = self.authority.issue(key.public_key(), name, admin=admin, now=now, lifetime=lifetime)
         authority_key = encode_private_key(self.authority.key) if admin else b""
-        return Credentials(key, certificate, self.authority.certificate, self.clock, authority_key=authority_key)
+        enrollment = Enrollment(
+            certificate=certificate, authority=self.authority.certificate, authority_key=authority_key
+        )
+        return Credentials(key, enrollment, self.clock)
 
     def renew(self, credentials: Credentials, lifetime: timedelta = timedelta(days=60)) -> None:
         """Replace a member's certificate in place."""

@@ -54,3 +54,10 @@ async def test_invalid_request_changes_nothing(
     response = await client.request(method, f"{PREFIX}/{path}", json=body)
     assert (response.status_code, response.json()["code"]) == (400, "InvalidInput")
     assert (membership.describe(), membership.list_tokens()) == (before, [])
+
+
+@pytest.mark.usefixtures("admin")
+@pytest.mark.parametrize("path", ["init", "recovery-key"])
+async def test_recovery_key_is_never_stored_for_a_replay(client: httpx.AsyncClient, path: str) -> None:
+    response = await client.post(f"{PREFIX}/{path}", headers={"Idempotency-Key": "once"})
+    assert (response.status_code, response.json()["where"]) == (400, "Idempotency-Key")

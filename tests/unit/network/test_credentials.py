@@ -9,8 +9,10 @@ from cryptography import x509
 from iarnet.errors import Conflict, Forbidden, Unauthorized
 from iarnet.network.base import MAX_MESSAGE_BYTES
 from iarnet.network.membership import certificates
-from iarnet.network.membership.credentials import AccessLists, Credentials
+from iarnet.network.membership.access_policy import AccessLists
+from iarnet.network.membership.credentials import Credentials
 from iarnet.network.membership.revocations import MAX_REVOCATIONS, RevocationList
+from iarnet.network.membership.state import Enrollment
 from tests.support.network.network_credentials import InMemoryNetwork
 
 NOW = datetime(2026, 12, 1, tzinfo=UTC)
@@ -59,7 +61,9 @@ def test_no_altered_certificate_is_accepted(network: InMemoryNetwork) -> None:
 def test_certificate_of_another_key_is_refused(network: InMemoryNetwork) -> None:
     a, b = network.add_member("a"), network.add_member("b")
     with pytest.raises(Unauthorized, match="not to this node's key"):
-        Credentials(certificates.generate_key(), b.certificate, network.authority.certificate, network.clock)
+        Credentials(
+            certificates.generate_key(), Enrollment(certificate=b.certificate, authority=b.authority), network.clock
+        )
     with pytest.raises(Unauthorized, match="not to this node's key"):
         a.replace_certificate(b.certificate)
     assert a.member.name == "a"

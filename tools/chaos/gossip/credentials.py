@@ -29,7 +29,7 @@ class Authority:
 
 
 class SimulatedCredentials:
-    """Implements `NodeCredentials`, except for TLS."""
+    """Implements `NodeCredentials`, except for TLS and rotations of the CA."""
 
     def __init__(self, authority: Authority, certificate: bytes) -> None:
         self._authority = authority
@@ -37,6 +37,7 @@ class SimulatedCredentials:
         self.certificate = certificate
         self.member = authority.members[certificate]
         self.revocations = b""
+        self.rotation_document = b""
 
     @property
     def tls(self) -> NoReturn:
@@ -46,7 +47,7 @@ class SimulatedCredentials:
         self._authority.signed.add((self.member.id, data))
         return _compute_signature(self.member, data)
 
-    def verify(self, certificate: bytes, data: bytes, signature: bytes) -> Member:
+    def verify(self, certificate: bytes, data: bytes, signature: bytes, *, allow_retired: bool = False) -> Member:
         member = self._authority.members.get(certificate)
         if member is None or signature != _compute_signature(member, data):
             raise Unauthorized("The certificate or the signature is forged.")
@@ -60,6 +61,12 @@ class SimulatedCredentials:
 
     def is_revoked(self, node_id: str) -> bool:
         return node_id in self._revoked
+
+    def is_current(self, certificate: bytes) -> bool:
+        return certificate in self._authority.members
+
+    def add_rotation(self, document: bytes) -> bool:
+        raise Unauthorized("The rotation is forged.")
 
     def revoke(self, node_id: str) -> None:
         """Act as an admin node."""

@@ -5765,7 +5765,7 @@ export interface paths {
         put?: never;
         /**
          * Create a network
-         * @description Create a certificate authority, and make this node the network's first admin node.
+         * @description Create a certificate authority and a recovery key, and make this node the network's first admin node.
          */
         post: operations["createNetwork"];
         delete?: never;
@@ -5825,7 +5825,7 @@ export interface paths {
         put?: never;
         /**
          * Renew this node's certificate
-         * @description Get a new certificate from an admin node now. Nodes also do this by themselves.
+         * @description Get a new certificate now, after catching up with a rotation of the CA. Nodes also do this by themselves.
          */
         post: operations["renewNodeCertificate"];
         delete?: never;
@@ -5892,6 +5892,70 @@ export interface paths {
          * @description Exclude a node's key from the network permanently. Every member closes its connections to it.
          */
         post: operations["revokeNode"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/network/ca/candidates": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List the nodes that a rotation can keep
+         * @description Return the other known nodes. Whoever holds the CA's key can add nodes to this list, so review it.
+         */
+        get: operations["listCaRotationCandidates"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/network/ca/rotate": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Rotate the network's CA
+         * @description Replace the CA, make this node an admin node, and revoke all nodes that are not listed.
+         */
+        post: operations["rotateNetworkCa"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/network/recovery-key": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        /**
+         * Trust a recovery key
+         * @description Let this key, and no other, authorize rotations of the CA on this node.
+         */
+        put: operations["trustRecoveryKey"];
+        /**
+         * Create a recovery key
+         * @description Replace the recovery key on this node only. Every other member must then be told to trust it.
+         */
+        post: operations["createRecoveryKey"];
         delete?: never;
         options?: never;
         head?: never;
@@ -8193,6 +8257,19 @@ export interface components {
              *     …
              */
             certificate: string;
+        };
+        /**
+         * CaRotationBody
+         * @description The recovery key, which is not stored, and the members to keep besides this node.
+         */
+        CaRotationBody: {
+            /**
+             * Recovery Key
+             * @example iarnet-recovery.5f0c
+             */
+            recovery_key: string;
+            /** Members */
+            members: components["schemas"]["KeptMember"][];
         };
         /**
          * CallServiceBody
@@ -14086,6 +14163,27 @@ export interface components {
             in_scope: boolean;
         };
         /**
+         * KeptMember
+         * @description A node that stays a member when the CA is rotated. An admin node receives the new CA's key.
+         */
+        KeptMember: {
+            /**
+             * Id
+             * @example 3390acb1-13b4-8e72-a9b2-6d6bc56c3f9d
+             */
+            id: string;
+            /**
+             * Name
+             * @example node-b
+             */
+            name: string;
+            /**
+             * Admin
+             * @default false
+             */
+            admin?: boolean;
+        };
+        /**
          * KeyRotationBody
          * @description With `revoke`, the access tokens of earlier keys stop working at once. Sessions continue with new ones.
          */
@@ -14295,13 +14393,15 @@ export interface components {
          *
          *     Attributes:
          *         role: `none` if the node is not a member of a network.
-         *         network_id: The SHA-256 hash of the network's CA certificate, or empty.
+         *         network_id: The SHA-256 hash of the network's first CA certificate, or empty.
+         *         recovery_public_key: The public half of the key that may rotate the CA, or empty.
+         *         pending_rotation: Names of the members that are not known to have switched to the current CA.
          *         address: The peer address that other nodes dial; empty if the node only dials out.
          *         join_address: Where this admin node issues certificates, or empty.
          *         connected_peers: Names of the members to which a link is open.
          *         trust: Names and IDs of the members that may receive this node's secrets.
          *         revoked: IDs of the revoked nodes.
-         *         revocation_version: Version of the revocation list. It grows with each revoked node.
+         *         revocation_version: Version of the revocation list. It grows with each revoked node, until a rotation.
          */
         MembershipStatus: {
             /**
@@ -14321,6 +14421,18 @@ export interface components {
              * @default
              */
             network_id: string;
+            /**
+             * Recovery Public Key
+             * @default
+             */
+            recovery_public_key: string;
+            /** Ca Rotated At */
+            ca_rotated_at: string | null;
+            /**
+             * Pending Rotation
+             * @default []
+             */
+            pending_rotation: string[];
             /** Certificate Expires At */
             certificate_expires_at: string | null;
             /** Certificate Renews At */
@@ -14366,6 +14478,88 @@ export interface components {
              * @default []
              */
             problems: components["schemas"]["MembershipProblem"][];
+        };
+        /**
+         * MembershipWithRecoveryKey
+         * @description A membership and its new recovery key. No node stores the key, so it is shown only once.
+         */
+        MembershipWithRecoveryKey: {
+            /**
+             * Node Id
+             * @example 3390acb1-13b4-8e72-a9b2-6d6bc56c3f9d
+             */
+            node_id: string;
+            /** Name */
+            name: string;
+            /**
+             * Role
+             * @enum {string}
+             */
+            role: "none" | "member" | "admin";
+            /**
+             * Network Id
+             * @default
+             */
+            network_id: string;
+            /**
+             * Recovery Public Key
+             * @default
+             */
+            recovery_public_key: string;
+            /** Ca Rotated At */
+            ca_rotated_at: string | null;
+            /**
+             * Pending Rotation
+             * @default []
+             */
+            pending_rotation: string[];
+            /** Certificate Expires At */
+            certificate_expires_at: string | null;
+            /** Certificate Renews At */
+            certificate_renews_at: string | null;
+            /**
+             * Address
+             * @default
+             */
+            address: string;
+            /**
+             * Join Address
+             * @default
+             */
+            join_address: string;
+            /**
+             * Connected Peers
+             * @default []
+             */
+            connected_peers: string[];
+            /** Allow Remote Access */
+            allow_remote_access: boolean;
+            /** Allow */
+            allow: string[];
+            /** Deny */
+            deny: string[];
+            /**
+             * Trust
+             * @default []
+             */
+            trust: string[];
+            /**
+             * Revoked
+             * @default []
+             */
+            revoked: string[];
+            /**
+             * Revocation Version
+             * @default 0
+             */
+            revocation_version: number;
+            /**
+             * Problems
+             * @default []
+             */
+            problems: components["schemas"]["MembershipProblem"][];
+            /** Recovery Key */
+            recovery_key: string;
         };
         /**
          * MemoryUsage
@@ -14801,6 +14995,7 @@ export interface components {
          *
          *     `address` is the `host:port` of its peer service, or empty if it accepts no connections. `join_address` is the
          *     `host:port` at which an admin node issues certificates. A node without remote access advertises no providers.
+         *     `ca_id` names the CA of a member's certificate, and `recovery_key_id` the key that it lets rotate that CA.
          */
         NodeInfo: {
             /** Id */
@@ -14817,6 +15012,16 @@ export interface components {
              * @default
              */
             join_address: string;
+            /**
+             * Ca Id
+             * @default
+             */
+            ca_id: string;
+            /**
+             * Recovery Key Id
+             * @default
+             */
+            recovery_key_id: string;
             /**
              * Region
              * @default default
@@ -17568,6 +17773,17 @@ export interface components {
             providers: components["schemas"]["ProviderDriftReport"][];
         };
         /**
+         * RecoveryKeyBody
+         * @description The public half of a recovery key.
+         */
+        RecoveryKeyBody: {
+            /**
+             * Public Key
+             * @example 3d403d403d403d403d403d403d403d403d403d403d403d403d403d403d403d40
+             */
+            public_key: string;
+        };
+        /**
          * Recurrence
          * @description When backups are made, and which of them are kept.
          */
@@ -17783,6 +17999,18 @@ export interface components {
         RenewAllocationBody: {
             /** Duration Secs */
             duration_secs?: number | null;
+        };
+        /**
+         * RenewalBody
+         * @description The join address of an admin node to ask instead of the known ones.
+         */
+        RenewalBody: {
+            /**
+             * Address
+             * @default
+             * @example node-a.example.com:50052
+             */
+            address?: string;
         };
         /**
          * ReplayBody
@@ -19160,6 +19388,39 @@ export interface components {
              * @example 0123456789abcdef
              */
             id: string;
+        };
+        /**
+         * RotationCandidate
+         * @description A node that a rotation of the CA can keep.
+         *
+         *     Attributes:
+         *         needs_confirmation: It is an admin node, or only the old CA vouches for it. Compare its ID before keeping it.
+         *         lacks_recovery_key: When it was last seen, it did not trust the same recovery key as this node.
+         */
+        RotationCandidate: {
+            /**
+             * Id
+             * @example 3390acb1-13b4-8e72-a9b2-6d6bc56c3f9d
+             */
+            id: string;
+            /** Name */
+            name: string;
+            /** Admin */
+            admin: boolean;
+            /** Status */
+            status: ("alive" | "suspect" | "dead" | "left" | "revoked") | "unknown";
+            /** Needs Confirmation */
+            needs_confirmation: boolean;
+            /** Lacks Recovery Key */
+            lacks_recovery_key: boolean;
+        };
+        /**
+         * RotationCandidateList
+         * @description The other nodes that this node knows, including revoked ones.
+         */
+        RotationCandidateList: {
+            /** Candidates */
+            candidates: components["schemas"]["RotationCandidate"][];
         };
         /**
          * RouteBackend
@@ -32140,10 +32401,7 @@ export interface operations {
     createNetwork: {
         parameters: {
             query?: never;
-            header?: {
-                /** @description A unique value, such as a UUID. For 24 hours, repeating the request with it returns the first response and has no further effect. */
-                "Idempotency-Key"?: string;
-            };
+            header?: never;
             path?: never;
             cookie?: never;
         };
@@ -32155,7 +32413,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["MembershipStatus"];
+                    "application/json": components["schemas"]["MembershipWithRecoveryKey"];
                 };
             };
             default: components["responses"]["Problem"];
@@ -32218,7 +32476,11 @@ export interface operations {
             path?: never;
             cookie?: never;
         };
-        requestBody?: never;
+        requestBody?: {
+            content: {
+                "application/json": components["schemas"]["RenewalBody"] | null;
+            };
+        };
         responses: {
             /** @description Successful Response */
             200: {
@@ -32322,6 +32584,98 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["RevokedNode"];
+                };
+            };
+            default: components["responses"]["Problem"];
+        };
+    };
+    listCaRotationCandidates: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["RotationCandidateList"];
+                };
+            };
+            default: components["responses"]["Problem"];
+        };
+    };
+    rotateNetworkCa: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["CaRotationBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["MembershipStatus"];
+                };
+            };
+            default: components["responses"]["Problem"];
+        };
+    };
+    trustRecoveryKey: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["RecoveryKeyBody"];
+            };
+        };
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["MembershipStatus"];
+                };
+            };
+            default: components["responses"]["Problem"];
+        };
+    };
+    createRecoveryKey: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Successful Response */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["MembershipWithRecoveryKey"];
                 };
             };
             default: components["responses"]["Problem"];

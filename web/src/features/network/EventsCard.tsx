@@ -20,6 +20,8 @@ const TONES: Record<string, Tone> = {
   "peer.returned": "success",
   "peer.failed": "danger",
   "peer.revoked": "warning",
+  "network.ca_rotated": "warning",
+  "network.recovery_key_changed": "warning",
   "network.node_revoked": "warning",
 };
 

@@ -3,13 +3,21 @@ import { api } from "@/api/client";
 import { Checkbox, ConfirmDialog, Field, Input, toast } from "@/components";
 import { useT } from "./locales";
 import { changeNetwork } from "./queries";
+import type { NewRecoveryKey } from "./RotationDialogs";
 
-/** Confirm that this node creates a network. */
-export function CreateNetworkDialog({ onClose }: { onClose: () => void }) {
+/** Confirm that this node creates a network, and pass on its recovery key. */
+export function CreateNetworkDialog({
+  onCreated,
+  onClose,
+}: {
+  onCreated: (key: NewRecoveryKey) => void;
+  onClose: () => void;
+}) {
   const t = useT();
   async function create() {
-    await changeNetwork(api.POST("/api/v1/network/init"));
+    const { recovery_key } = await changeNetwork(api.POST("/api/v1/network/init"));
     toast.success(t("create.done"));
+    onCreated({ recovery_key });
   }
   return (
     <ConfirmDialog

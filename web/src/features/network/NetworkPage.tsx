@@ -1,6 +1,8 @@
-import { Ellipsis, KeyRound, LogIn, LogOut, Network, Plus } from "lucide-react";
+import { Ellipsis, KeyRound, LogIn, LogOut, Network, Plus, RefreshCw } from "lucide-react";
+import { useState } from "react";
 import { Can, useCan } from "@/access";
 import {
+  Alert,
   Button,
   Card,
   CardHeader,
@@ -26,6 +28,7 @@ import { NodeTable } from "./NodeTable";
 import type { NetworkNode } from "./nodes";
 import { AddPeerDialog } from "./PeerDialogs";
 import { useNetwork } from "./queries";
+import { type NewRecoveryKey, NewRecoveryKeyDialog, ReplaceRecoveryKeyDialog, RotateCaDialog } from "./RotationDialogs";
 import { TokensCard } from "./TokensCard";
 
 /** Show the network. `?node=ID` opens a node's details, and `?dialog=` one of the dialogs. */
@@ -35,6 +38,7 @@ export default function NetworkPage() {
   const { query, nodes } = useNetwork();
   const [openId, setOpenId] = useQueryParam("node");
   const [dialog, setDialog] = useQueryParam("dialog");
+  const [newKey, setNewKey] = useState<NewRecoveryKey>();
   const role = query.data?.membership.role;
   const opened = nodes.find(({ id }) => id === openId);
   const select = ({ id }: NetworkNode) => setOpenId(id);
@@ -52,6 +56,9 @@ export default function NetworkPage() {
             {membership.problems.map((problem) => (
               <Problem key={problem.message} error={problem} />
             ))}
+            {membership.pending_rotation.length > 0 && (
+              <Alert tone="warning">{t("rotate.pending", { names: membership.pending_rotation.join(", ") })}</Alert>
+            )}
             {role === "none" ? <StartCard onOpen={setDialog} /> : <NetworkTiles nodes={nodes} />}
             <Card>
               <CardHeader title={t("map.title")} description={t("map.description")} actions={<Legend />} />
@@ -77,7 +84,10 @@ export default function NetworkPage() {
       {dialog === "add" && can("peer.manage") && <AddPeerDialog onClose={close} />}
       {dialog === "token" && can("network.invite") && <CreateTokenDialog onClose={close} />}
       <Can action="network.manage">
-        {dialog === "create" && <CreateNetworkDialog onClose={close} />}
+        {dialog === "create" && <CreateNetworkDialog onCreated={setNewKey} onClose={close} />}
+        {dialog === "rotate" && <RotateCaDialog onClose={close} />}
+        {dialog === "recovery" && <ReplaceRecoveryKeyDialog onCreated={setNewKey} onClose={close} />}
+        {newKey && !dialog && <NewRecoveryKeyDialog created={newKey} onClose={() => setNewKey(undefined)} />}
         {dialog === "join" && <JoinNetworkDialog onClose={close} />}
         {dialog === "leave" && <LeaveNetworkDialog isAdmin={role === "admin"} onClose={close} />}
       </Can>
@@ -111,6 +121,14 @@ function HeaderActions({ role, onOpen }: { role: NetworkNode["role"]; onOpen: (d
       {role !== "none" && (
         <Can action="network.manage">
           <DropdownMenu trigger={menuButton}>
+            <MenuItem onSelect={() => onOpen("rotate")}>
+              <RefreshCw />
+              {t("rotate.action")}
+            </MenuItem>
+            <MenuItem onSelect={() => onOpen("recovery")}>
+              <KeyRound />
+              {t("recovery.action")}
+            </MenuItem>
             <MenuItem destructive onSelect={() => onOpen("leave")}>
               <LogOut />
               {t("leave.action")}

@@ -120,6 +120,8 @@ function NodeFacts({ node, membership }: Pick<NodePanelProps, "node" | "membersh
       : [
           { label: t("node.joinAddress"), value: code(membership.join_address) },
           { label: t("node.network"), value: code(membership.network_id) },
+          { label: t("recovery.publicKey"), value: code(membership.recovery_public_key) },
+          { label: t("rotate.time"), value: membership.ca_rotated_at && formatDateTime(membership.ca_rotated_at) },
           { label: t("node.certificate"), value: expiry && formatDateTime(expiry) },
         ]),
   ];

@@ -33,6 +33,31 @@ export const en = {
       "This node becomes the admin node. It holds the key of the network’s certificate authority and issues join tokens.",
     done: "Created the network",
   },
+  rotate: {
+    action: "Rotate CA",
+    description:
+      "Replace the certificate authority after an admin node was lost or compromised. This node will be an admin node. Applications keep running on the members that you keep.",
+    members: "Members to keep",
+    unconfirmed: "Unconfirmed",
+    confirmHint:
+      "The old key could have created or promoted an unconfirmed node. Compare its ID and role on that machine before you keep it.",
+    excluded: "These nodes will be revoked: {{names}}",
+    done: "Rotated the CA",
+    time: "CA rotated",
+    pending: "These members have not switched to the new CA yet: {{names}}",
+  },
+  recovery: {
+    key: "Recovery key",
+    publicKey: "Public recovery key",
+    action: "Replace recovery key",
+    description:
+      "The holder of this key decides who is a member. Leave the field empty to create a new key, then enter its public key on every other member.",
+    trusted: "This node now trusts the recovery key",
+    created: "Save the recovery key now",
+    createdDescription:
+      "You need it to rotate the CA, and it is shown only once. Store it outside the nodes, for example in a password manager.",
+    run: "Run this on every other member:",
+  },
   join: {
     action: "Join network",
     description: "Create a join token on an admin node, on its Network page or with iarnet network token.",
