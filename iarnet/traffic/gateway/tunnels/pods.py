@@ -94,6 +94,7 @@ class PodTunnels:
         self._command = build_pod_command(access_log)
         self._is_revoked = is_revoked
         self._keys: dict[str, bytes] = {}
+        self._requested: dict[str, AppTraffic] = {}
         self._desired: dict[str, AppTraffic] = {}
         self._applied: dict[str, AppTraffic] = {}
         self._described_at: dict[str, float] = {}
@@ -129,7 +130,7 @@ class PodTunnels:
                 await self._remove_unused(app, is_served=bool(traffic.services))
                 return
             self._described_at.pop(app, None)
-            self._desired[app] = self._exclude_revoked(traffic)
+            self._requested[app], self._desired[app] = traffic, self._exclude_revoked(traffic)
             try:
                 await self._apply(app, await self._start(app), self._desired[app])
             except GatewayRefused:
@@ -141,9 +142,11 @@ class PodTunnels:
         return {*self._keys}
 
     def list_outdated(self) -> set[str]:
-        """Return the apps that need `apply` although the store is unchanged: a pod is unused, or a member revoked."""
+        """Return the apps that need `apply` with an unchanged store: a pod is unused, or revocations changed."""
         unused = {app for app, at in self._described_at.items() if time.monotonic() >= at + _UNUSED_TIMEOUT_S}
-        return unused | {app for app, traffic in self._desired.items() if traffic != self._exclude_revoked(traffic)}
+        return unused | {
+            app for app, traffic in self._desired.items() if traffic != self._exclude_revoked(self._requested[app])
+        }
 
     async def list_imported_loads(self, app: str, component: str, traffic: AppTraffic) -> list[EndpointLoad]:
         """Return the pod's load on a component's instances elsewhere. One without a working tunnel is unhealthy.
@@ -180,7 +183,7 @@ class PodTunnels:
             return
         if await self._pods.exists(app):
             await self._pods.remove(app)
-        for known in (self._keys, self._desired, self._applied, self._described_at):
+        for known in (self._keys, self._requested, self._desired, self._applied, self._described_at):
             known.pop(app, None)
 
     async def _start(self, app: str) -> TunnelIdentity:

@@ -167,7 +167,8 @@ class TunnelSync:
             try:
                 async with self._lock:
                     grants = self._list_grants()
-                    outdated |= {grant.app for grant in self._open_grants - grants}
+                    # A rotation of the CA can also undo a revocation.
+                    outdated |= {grant.app for grant in self._open_grants ^ grants}
                     if grants != self._open_grants or grants != self._allowed_grants:
                         await self._apply(_TIMEOUT_S, keep_open=True)
                     if self._desired and not self._apps and time.monotonic() > self._described_at + _UNUSED_TIMEOUT_S:
