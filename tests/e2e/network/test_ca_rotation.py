@@ -57,7 +57,9 @@ def test_shop_serves_while_the_ca_is_rotated_and_an_offline_node_catches_up(
     offline.ok("network", "join", created["token"], "--timeout", "60s")
     wait_for_convergence(*nodes)
     until(lambda: len(first.api("GET", "/api/v1/providers").json()["discovered"]) == 2, "the providers are known")
-    first.ok("deploy", (tmp_path / "shop").as_uri(), "--name", "shop", *(f"--set={each}" for each in shop.PLACEMENT))
+    first.ok(
+        "deploy", (tmp_path / "shop").as_uri(), "--name", shop.APP, *(f"--set={each}" for each in shop.PLACEMENT)
+    )
     thief = forge_admin(first)
     assert all(is_admitted(thief, node) for node in nodes)
     until(lambda: can_read_record(thief, second), "the old key decrypts the owner's record")
