@@ -16,6 +16,7 @@ from iarnet.models.image import BuildRequest, BuildResult
 from iarnet.providers.builds.base import ImageBuilder
 from iarnet.runtime import fault_injection
 from iarnet.secrets.base import SecretStore, resolve_secret_references
+from iarnet.secrets.credentials import read_workload_secret
 from iarnet.store.base import Store
 
 MAX_BUILD_LOG_LINES = 2000
@@ -70,7 +71,7 @@ class BuildActivities:
             for name, value in request.build.args.items()
         }
         values = {
-            each.name: await self._secrets.get(each.secret)
+            each.name: await read_workload_secret(self._secrets, each.secret)
             if each.secret
             else await resolve_secret_references(self._secrets.get, request.app, each.value or "")
             for each in request.build.secrets

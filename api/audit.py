@@ -12,6 +12,7 @@ from iarnet.access.audit.log import AuditLog
 from iarnet.errors import Forbidden, IarnetError, TooManyRequests, Unauthorized
 from iarnet.models.access import ANONYMOUS, Action, Resource
 from iarnet.models.audit import AuditEntry, AuditFilter, AuditOutcome
+from iarnet.secrets.base import split_secret_name
 
 SCOPE_KEY = "iarnet.audit"
 LOGIN_ACTION = "auth.login"
@@ -60,6 +61,11 @@ class RequestAudit:
         """Set the action and its target."""
         self.action, self.target_kind, self.target = action, resource.kind, resource.name
         self.project = resource.project or self.project
+
+    def note_credential(self, stored: str, *destinations: str) -> None:
+        """Add a credential that the request uses or changes, and its destinations, which must hold no secret."""
+        names = {*self.details.get("credential", "").split(), split_secret_name(stored)[1]}
+        self.details |= {"credential": " ".join(sorted(names)), "destination": " ".join(destinations)}
 
     async def begin_change(self) -> None:
         """Store the intent, so that a crash cannot leave the change unrecorded.

@@ -5,11 +5,13 @@ from collections.abc import Mapping
 
 from api.access import authorize
 from api.context import ApiContext
+from api.credentials import assign_credentials
 from api.schemas.providers import ConnectionTest, ProviderChanges
 from api.views.connection_tests import describe_failed_inspection, describe_inspection
 from api.views.resources import get_resource
 from iarnet.errors import AlreadyExists, Conflict, IarnetError, InvalidInput, ProviderRefused, ProviderUnavailable
 from iarnet.models.access import Principal, Resource
+from iarnet.models.credential import CredentialScope
 from iarnet.models.provider import ProviderHealth, ProviderInspection, ProviderRegistration
 
 _CREDENTIAL_KEYS = ("kubeconfig", "client_key", "ssh_key", "token", "password")
@@ -33,9 +35,11 @@ async def register_provider(
         await context.secrets.put(name, request.config[key])
     config = {key: value for key, value in request.config.items() if key not in names}
     try:
-        return await context.add_provider(
-            request.model_copy(update={"config": config, "secrets": request.secrets | names})
-        )
+        scope, user = CredentialScope(purpose="node"), f"provider {request.id}"
+        async with assign_credentials(context, request.secrets.values(), scope, user):
+            return await context.add_provider(
+                request.model_copy(update={"config": config, "secrets": request.secrets | names})
+            )
     except Exception:
         if not await _is_registered(context, request.id):
             for name in names.values():

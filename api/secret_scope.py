@@ -4,8 +4,9 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Annotated, TypeVar
 
-from fastapi import Depends
+from fastapi import Depends, Request
 
+from api.audit import RequestAudit, get_request_audit
 from api.context import ApiContext
 from api.deps import ContextDep
 from api.permissions import PrincipalDep, ProjectDep
@@ -13,10 +14,10 @@ from iarnet.errors import Forbidden, NotFound
 from iarnet.models.access import Principal
 from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.secrets.base import (
-    credential_secret_name,
     qualify_secret_name,
     split_secret_name,
 )
+from iarnet.secrets.credentials import build_unmountable_error
 from iarnet.store.secret_projects import find_secret_projects
 
 _Name = TypeVar("_Name", str, str | None)
@@ -29,6 +30,7 @@ class SecretScope:
     context: ApiContext
     principal: Principal
     project: str
+    audit: RequestAudit
 
     async def resolve(self, name: str) -> str:
         """Return the stored name of a secret, which need not exist.
@@ -56,15 +58,13 @@ class SecretScope:
         return stored
 
     async def require_all(self, names: Mapping[str, _Name]) -> dict[str, _Name]:
-        """Return overrides with the stored name of each secret. Raises as `require`."""
-        return {key: await self.require(name) if name else name for key, name in names.items()}
-
-    async def require_credential(self, credential: str | None) -> str | None:
-        """Return a Git credential as a `GitSource` names it. Raises as `require`."""
-        if not credential:
-            return credential
-        stored = await self.require(credential_secret_name(credential))
-        return credential if self.project == DEFAULT_PROJECT else stored
+        """Return overrides with the stored name of each secret. Raises as `require`, also for a credential."""
+        stored = {key: await self.require(name) if name else name for key, name in names.items()}
+        for name in stored.values():
+            if name and await self.context.secrets.get_scope(name):
+                self.audit.note_credential(name)
+                raise build_unmountable_error(name)
+        return stored
 
     async def list_names(self) -> list[str]:
         """Return the project's secret names, sorted. In the default project, an administrator gets the node's too."""
@@ -78,8 +78,10 @@ class SecretScope:
         return self.principal.is_allowed("node.manage_secrets")
 
 
-async def _get_secret_scope(context: ContextDep, principal: PrincipalDep, project: ProjectDep) -> SecretScope:
-    return SecretScope(context, principal, project)
+async def _get_secret_scope(
+    context: ContextDep, principal: PrincipalDep, project: ProjectDep, request: Request
+) -> SecretScope:
+    return SecretScope(context, principal, project, get_request_audit(request))
 
 
 SecretScopeDep = Annotated[SecretScope, Depends(_get_secret_scope)]

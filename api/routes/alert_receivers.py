@@ -3,10 +3,11 @@
 from secrets import token_hex
 from typing import Annotated, Literal
 
-from fastapi import APIRouter, Body
+from fastapi import APIRouter, Body, Request
 from pydantic import Field
 
 from api.alert_scope import AlertScopeDep, VisibleScopesDep
+from api.audit import get_request_audit
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import PrincipalDep, require
@@ -77,6 +78,7 @@ async def set_receiver(
     context: ContextDep,
     principal: PrincipalDep,
     project: AlertScopeDep,
+    request: Request,
 ) -> ReceiverView:
     """Store a receiver without contacting it. One that is replaced keeps its queued notifications.
 
@@ -92,6 +94,8 @@ async def set_receiver(
         secret=f"{receiver_secret_prefix(project)}/{token_hex(6)}",
         allows_private=allows_private,
     )
+    # Many services have their token in place of the host.
+    get_request_audit(request).note_credential(name, f"{receiver.scheme}://")
     await context.secrets.put(receiver.secret, body.url)
     try:
         await context.store.alert_receivers.save(receiver)

@@ -5,6 +5,7 @@ from typing import Annotated
 from fastapi import APIRouter, Query, Response
 from fastapi.responses import JSONResponse
 
+from api.credentials import require_git_credential
 from api.deps import ContextDep, StarterDep
 from api.errors import error_responses
 from api.permissions import MayConfigureDep, require
@@ -21,6 +22,7 @@ from iarnet.errors import Conflict, NotFound, PrerequisiteMissing
 from iarnet.models.analysis import Analysis
 from iarnet.models.base import AppName
 from iarnet.models.workflow_io import ChangeRequest, ImportRequest
+from iarnet.secrets.base import credential_secret_name
 from iarnet.store.base import Store
 
 router = APIRouter(prefix="/api/v1/apps/{app}", tags=["analysis"])
@@ -44,7 +46,9 @@ async def import_app(
 ) -> RunAccepted:
     """Start fetching the repository, optionally with a different ref or credential."""
     git = (await context.store.apps.get(app)).git
-    credential = await scope.require_credential(body.credential)
+    credential = await require_git_credential(scope, body.credential, git.url)
+    if git.credential and not credential:
+        scope.audit.note_credential(credential_secret_name(git.credential), git.url)
     requested = build_git_source(
         git.url,
         git.ref if body.ref is None else body.ref,

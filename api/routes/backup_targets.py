@@ -9,6 +9,7 @@ from fastapi import APIRouter, Body
 from pydantic import Field
 
 from api.access import authorize
+from api.credentials import assign_credentials
 from api.deps import ContextDep, RunsDep, StarterDep
 from api.errors import error_responses
 from api.permissions import PrincipalDep, ProjectDep, VisibleProjectsDep, require
@@ -30,6 +31,7 @@ from iarnet.errors import (
 from iarnet.models.access import Principal, Resource
 from iarnet.models.backup_target import LOCAL_TARGET, BackupTarget, OpenTargetRequest, TargetName
 from iarnet.models.base import PlainText, Value
+from iarnet.models.credential import CredentialScope
 
 router = APIRouter(prefix="/api/v1/backup-targets", tags=["backups"])
 
@@ -95,7 +97,7 @@ async def list_targets(context: ContextDep, projects: VisibleProjectsDep) -> Bac
     operation_id="addBackupTarget",
     summary="Add a backup target",
     status_code=201,
-    responses=error_responses(NotFound, AlreadyExists, InvalidUrl, *OPEN_ERRORS),
+    responses=error_responses(NotFound, AlreadyExists, Conflict, InvalidUrl, *OPEN_ERRORS),
     dependencies=[require("backup.manage_targets", "backup_target")],
 )
 async def add_target(
@@ -110,20 +112,28 @@ async def add_target(
     """Open the restic repository at a location, or create one, and store the target if that works.
 
     The backups in it are then listed. A directory, an HTTP URL and a private address also need the permission
-    `node.store_backups`.
+    `node.store_backups`. The named secrets become credentials, which no workload can use.
     """
     policies, target = context.store.backup_policies, await _build_target(body, principal, scope)
-    key = await context.secrets.get(await scope.require(body.key_secret)) if body.key_secret else None
-    await policies.add_target(target)
-    try:
-        if key is not None:
-            await context.secrets.put(target.key_secret, key)
-        run = await starter.open_backup_target(OpenTargetRequest(project=target.project, name=target.name))
-        await runs.result(run.workflow_id, run.run_id, type(None))
-    except Exception:
-        with suppress(Conflict):
-            await policies.delete_target(target.project, target.name)
-        raise
+    access_keys = [name for name in (target.access_key_secret, target.secret_key_secret) if name]
+    passwords = [await scope.require(body.key_secret)] if body.key_secret else []
+    for name in (*access_keys, *passwords):
+        scope.audit.note_credential(name, target.location)
+    bucket = CredentialScope(purpose="backup", urls=(target.bucket_url,))
+    async with (
+        assign_credentials(context, access_keys, bucket, target.location),
+        assign_credentials(context, passwords, CredentialScope(purpose="backup-key"), target.location),
+    ):
+        await policies.add_target(target)
+        try:
+            for name in passwords:
+                await context.secrets.put(target.key_secret, await context.secrets.get(name))
+            run = await starter.open_backup_target(OpenTargetRequest(project=target.project, name=target.name))
+            await runs.result(run.workflow_id, run.run_id, type(None))
+        except Exception:
+            with suppress(Conflict):
+                await policies.delete_target(target.project, target.name)
+            raise
     return await policies.get_target(target.project, target.name)
 
 

@@ -52,6 +52,7 @@ from iarnet.planning.retry_request import (
     is_failed_deployment_held,
     trim_request_for_retry,
 )
+from iarnet.secrets.base import credential_secret_name
 from iarnet.store.base import Store
 
 router = APIRouter(prefix="/api/v1/apps/{app}", tags=["changes"])
@@ -319,6 +320,8 @@ async def _build_deploy_request(
     validate_override_values(body.settings)
     await check_not_autoscaled(context.store, app, body.settings)
     body = body.model_copy(update={"secrets": await scope.require_all(body.secrets)})
+    if body.fetch and state.git.credential:
+        scope.audit.note_credential(credential_secret_name(state.git.credential), state.git.url)
     if body.fetch and body.commit:
         raise InvalidInput("A commit cannot be combined with a fetch.", where="commit", hint="Set `fetch` to false.")
     variables = await convert_variables(context.secrets, state, body)

@@ -45,6 +45,9 @@ class CreateEnvironmentBody(Value):
 
     name: AppName = Field(examples=["staging"])
     ref: str | None = Field(default=None, max_length=255, examples=["develop"])
+    inherit_variables: NamePatterns = Field(
+        default=(), description="Plain variables to inherit, by name or pattern.", examples=[["LOG_LEVEL"]]
+    )
     inherit_secrets: NamePatterns = Field(
         default=(),
         description="Secret variables and files to inherit, by name or pattern.",
@@ -114,7 +117,9 @@ async def create_environment(
     If the import fails, the environment is deleted again.
     """
     ref = body.ref and validate_ref(body.ref)
-    created = await context.store.environments.create(app, body.name, ref=ref, inherit_secrets=body.inherit_secrets)
+    created = await context.store.environments.create(
+        app, body.name, ref=ref, inherit_variables=body.inherit_variables, inherit_secrets=body.inherit_secrets
+    )
     git = (await context.store.apps.get(created.app)).git
     run = await starter.import_app(ImportRequest(app=created.app, git=git), git.ref)
     response.headers["Location"] = run.follow
@@ -177,7 +182,7 @@ async def get_preview_policy(app: AppName, context: ContextDep) -> PreviewPolicy
 async def set_preview_policy(
     app: AppName, policy: PreviewPolicy, context: ContextDep, request: Request
 ) -> PreviewPolicy:
-    """Replace the policy. Existing previews keep their domain, their databases and what they inherit.
+    """Replace the policy. Existing previews keep their domain, their databases and their parent.
 
     Databases need the permissions `resource.create` and `resource.bind`, and from a backup also `backup.restore`.
     """

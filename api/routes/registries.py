@@ -2,9 +2,10 @@
 
 from typing import Annotated
 
-from fastapi import APIRouter, Path
+from fastapi import APIRouter, Path, Request
 from pydantic import AfterValidator, Field
 
+from api.audit import get_request_audit
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import PrincipalDep, ProjectDep, require
@@ -60,13 +61,19 @@ async def list_registries(context: ContextDep, project: ProjectDep) -> RegistryL
     dependencies=[require("registry.manage", "registry")],
 )
 async def put_registry(
-    registry: _Registry, body: RegistryLoginBody, context: ContextDep, principal: PrincipalDep, project: ProjectDep
+    registry: _Registry,
+    body: RegistryLoginBody,
+    context: ContextDep,
+    principal: PrincipalDep,
+    project: ProjectDep,
+    request: Request,
 ) -> RegistryLogin:
     """Store a project's credential for pulls, base images and pull secrets, replacing its previous one.
 
     The credentials of the project `default` also serve the node's pushes to `builds.registry`.
     """
     credential = RegistryCredential(registry, body.username, body.password)
+    get_request_audit(request).note_credential(registry, registry)
     if body.verify:
         try:
             # A member of a project must not use the node to probe private hosts.

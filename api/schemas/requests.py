@@ -16,6 +16,7 @@ from pydantic import (
 
 from iarnet.errors import InvalidInput
 from iarnet.models.base import STRICT_NUMBER, AppName, ComponentName, PlainText, StrictBoolean, Value
+from iarnet.models.credential import Destinations
 from iarnet.models.domains import CertificateKind
 from iarnet.models.source import GitSource
 from iarnet.models.traffic import DomainName, PortOrFirst, RouteSpec
@@ -249,9 +250,10 @@ class OverridesPatch(Value):
 
 
 class SecretBody(Value):
-    """Value of a secret."""
+    """Value of a secret. `urls` are the destinations of a Git credential, and by default remain as they are."""
 
     value: str = Field(min_length=1, max_length=262_144, examples=["correct-horse"])
+    urls: Destinations = ()
 
 
 class ReplayBody(Value):

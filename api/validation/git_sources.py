@@ -1,6 +1,7 @@
 """The Git source of a request, checked against what its caller may read."""
 
 from api.access import authorize
+from api.credentials import require_git_credential
 from api.schemas.requests import build_git_source
 from api.secret_scope import SecretScope
 from iarnet.models.access import Resource
@@ -21,4 +22,4 @@ async def resolve_git_source(
     git = build_git_source(url, ref, credential, subdir)
     if reads_node_files(url, scope.context.shared_git_directory):
         authorize(scope.principal, "node.read_files", Resource(kind="node"))
-    return git.model_copy(update={"credential": await scope.require_credential(credential)})
+    return git.model_copy(update={"credential": await require_git_credential(scope, credential, url)})

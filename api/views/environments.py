@@ -12,13 +12,14 @@ from iarnet.models.app import AppStatus, Promotion
 from iarnet.models.base import AppName, Timestamp, Value
 from iarnet.models.environment import BASE_ENVIRONMENT, Environment
 from iarnet.models.traffic import is_served_natively
+from iarnet.planning.inheritance import list_withheld_variables
 
 
 class EnvironmentView(Value):
     """An environment and the state of its application `app`.
 
     `promotion` names the revision whose images it runs. `urls` are those of its domains. `pull_request` and
-    `expires_at` are set only for a preview.
+    `expires_at` are set only for a preview. `withheld_variables` are those of `inherits_from` that it lacks.
     """
 
     name: str = Field(examples=["staging"])
@@ -30,7 +31,9 @@ class EnvironmentView(Value):
     commit: str | None = Field(examples=["9fceb02d0ae598e95dc970b74767f19372d61af8"])
     promotion: Promotion | None
     inherits_from: AppName | None
+    inherit_variables: tuple[str, ...] = Field(examples=[["LOG_LEVEL"]])
     inherit_secrets: tuple[str, ...] = Field(examples=[["SENTRY_DSN"]])
+    withheld_variables: tuple[str, ...] = Field(examples=[["DATABASE_URL"]])
     urls: tuple[str, ...] = Field(examples=[["https://staging.example.org"]])
     pull_request: int | None
     expires_at: Timestamp | None
@@ -56,6 +59,7 @@ async def load_environment_view(context: ApiContext, name: str, environment: Env
     """Load the view of an application with its link, or of a base application. Raises `NotFound`."""
     app, preview = await context.store.apps.get(name), environment.preview if environment else None
     revision = await context.store.revisions.get(name, app.revision)
+    parent = await context.store.apps.get(environment.parent) if environment and environment.parent else app
     return EnvironmentView(
         name=environment.name if environment else BASE_ENVIRONMENT,
         app=name,
@@ -66,7 +70,9 @@ async def load_environment_view(context: ApiContext, name: str, environment: Env
         commit=app.commit,
         promotion=revision.promotion if revision else None,
         inherits_from=environment.parent if environment else None,
+        inherit_variables=environment.inherit_variables if environment else (),
         inherit_secrets=environment.inherit_secrets if environment else (),
+        withheld_variables=list_withheld_variables(app.settings, parent.settings),
         urls=await _list_urls(context, name),
         pull_request=preview.source.pull_request if preview else None,
         expires_at=preview.expires_at if preview else None,

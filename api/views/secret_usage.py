@@ -3,6 +3,7 @@
 from collections.abc import Iterable, Iterator
 
 from iarnet.models.app import App, Revision
+from iarnet.models.backup_target import BackupTarget
 from iarnet.models.project import ProjectFilter, is_visible
 from iarnet.models.provider import ProviderRegistration
 from iarnet.models.task import ACTIVE_STATES, WAITING_STATES
@@ -16,16 +17,35 @@ _MAX_NAMED_TASKS = 5
 async def find_secret_references(store: Store, secret: str, projects: ProjectFilter = None) -> list[str]:
     """Describe each reference to a stored name in some projects, such as `shop/web as API_KEY`.
 
-    This covers running revisions, pending overrides, Git credentials, provider registrations, unfinished tasks and
-    task templates.
+    This covers workloads, Git sources, provider registrations and backup targets.
     """
+    apps = [app for app in await store.apps.list(projects) if app.git.credential]
+    return [
+        *await find_workload_references(store, secret, projects),
+        *(
+            f"{a.name} as its Git credential"
+            for a in apps
+            if credential_secret_name(a.git.credential or "") == secret
+        ),
+        *_provider_references(await store.providers.list_registrations(), secret),
+        *(f"backup target {each.name}" for each in await find_backup_targets(store, secret)),
+    ]
+
+
+async def find_backup_targets(store: Store, secret: str) -> list[BackupTarget]:
+    """Return the targets that have a stored name as one of their access keys."""
+    targets = await store.backup_policies.list_targets()
+    return [each for each in targets if secret in (each.access_key_secret, each.secret_key_secret)]
+
+
+async def find_workload_references(store: Store, secret: str, projects: ProjectFilter) -> list[str]:
+    """Describe the references of running revisions, pending overrides, unfinished tasks and task templates."""
     found = [
         f"{app.name}{user}"
         for app in await store.apps.list()
         if is_visible(app.project, projects)
         for user in _app_references(app, await store.revisions.get(app.name, app.revision), secret)
     ]
-    found += _provider_references(await store.providers.list_registrations(), secret)
     return [*found, *await _find_task_references(store, secret, projects)]
 
 
@@ -56,8 +76,6 @@ def _app_references(app: App, revision: Revision | None, secret: str) -> Iterato
     for key in sorted(keys):
         user, _, name = key.split(".", 2)
         yield f"/{user} as {name}"
-    if app.git.credential and credential_secret_name(app.git.credential) == secret:
-        yield " as its Git credential"
 
 
 def _provider_references(registrations: Iterable[ProviderRegistration], secret: str) -> Iterator[str]:

@@ -39,6 +39,7 @@ Action = Literal[
     "code.read",
     "code.write",
     "cost.read",
+    "credential.manage",
     "docs.read",
     "firewall.read",
     "firewall.write",
@@ -128,6 +129,8 @@ of the node, or have a private address.
 
 `node.impersonate` registers a provider that acts as the node itself, with the service account of its pod.
 
+`credential.manage` replaces and deletes Git credentials. `secret.write` only adds new ones.
+
 `node.manage_secrets` extends a request's secret names to the node's own secrets and those of every application.
 
 `alert.manage` sets rules and receivers. `node.notify_private` lets a receiver have a private or loopback address.
@@ -197,6 +200,7 @@ ACTION_RULES: dict[Action, ActionRule] = {
     "code.read": ActionRule("project", "deployer"),
     "code.write": ActionRule("project", "deployer"),
     "cost.read": ActionRule("project", "viewer"),
+    "credential.manage": ActionRule("project", "operator"),
     "docs.read": ActionRule("node", "member"),
     "firewall.read": ActionRule("project", "viewer"),
     "firewall.write": ActionRule("project", "operator"),

@@ -26,6 +26,7 @@ class EnvironmentLink(Value):
 
     base: AppName
     name: AppName
+    inherit_variables: tuple[str, ...] | None = None  # null stands for those that the overrides have inherited
     inherit_secrets: NamePatterns = ()
 
 

@@ -13,6 +13,7 @@ from iarnet.models.app_configuration import AppConfiguration
 from iarnet.models.backup import Backup, BackupId, StoredStream
 from iarnet.models.base import AppName, ComponentName, Value
 from iarnet.models.component import ImageVolumes, Volume
+from iarnet.models.credential import CredentialScope
 from iarnet.models.managed_resource import ManagedKind
 from iarnet.models.source import SourceSnapshot
 
@@ -82,6 +83,7 @@ class BackupManifest(Value):
         configuration: Null if only the volumes of a deleted application were left.
         revision: Also null for a resource, which `backup.resource` describes.
         secrets: Values by stored name.
+        credential_scope: The scope of the Git credential, which is among them.
     """
 
     model_config = ConfigDict(hide_input_in_errors=True)
@@ -92,6 +94,7 @@ class BackupManifest(Value):
     revision: RevisionInputs | None = None
     resources: dict[AppName, BoundResource] = {}
     secrets: dict[str, str] = Field(default={}, repr=False)
+    credential_scope: CredentialScope | None = None
 
     @model_validator(mode="after")
     def _check_references(self) -> Self:

@@ -51,6 +51,11 @@ class BackupTarget(Value):
     node_schedule: NodeSchedule | None = None
 
     @property
+    def bucket_url(self) -> str:
+        """The location of an S3 target without its prefix, which is the destination of its access keys."""
+        return "/".join(self.location.split("/")[:4])
+
+    @property
     def key_secret(self) -> str:
         """The stored name of the repository's password. No request can name it."""
         return f"@backups/{self.project}/{self.name}"

@@ -11,6 +11,7 @@ from pydantic import Field, StringConstraints
 from iarnet.errors import InvalidInput, NotFound
 from iarnet.models.access import Action
 from iarnet.models.base import STRICT_NUMBER, AppName, StrictBoolean, Timestamp, Value
+from iarnet.models.credential import Destinations
 from iarnet.models.resource_binding import BindingOptions
 
 BASE_ENVIRONMENT = "production"
@@ -55,7 +56,9 @@ class PreviewPolicy(Value):
         ttl_s: Seconds from the last push until a preview is deleted with its data.
         limit: The most previews that exist at a time.
         inherit_from: The environment whose settings a preview inherits. Null selects the base application.
-        inherit_secrets: The names of the secret variables and files that it inherits too.
+        inherit_variables: The names of the plain variables, files and build arguments that it inherits.
+        inherit_secrets: The names of those that it inherits even if they are secret.
+        repositories: Where it may use the Git credential, besides the repositories of the base application.
         databases: What it gets in place of each resource that is bound to that environment: nothing, an empty
             resource of its own, or one with the data of the latest backup.
     """
@@ -67,7 +70,9 @@ class PreviewPolicy(Value):
     ttl_s: PreviewTtl = DEFAULT_PREVIEW_TTL_S
     limit: Annotated[int, Field(ge=1, le=MAX_PREVIEWS), STRICT_NUMBER] = 5
     inherit_from: AppName | None = Field(default=None, examples=["shop-staging"])
+    inherit_variables: NamePatterns = Field(default=(), examples=[["LOG_LEVEL"]])
     inherit_secrets: NamePatterns = Field(default=(), examples=[["SENTRY_DSN"]])
+    repositories: Destinations = ()
     databases: PreviewDatabases = "none"
 
     def matches_branch(self, branch: str) -> bool:
@@ -152,6 +157,7 @@ class Environment(Value):
     base: AppName
     name: str
     parent: AppName | None
+    inherit_variables: tuple[str, ...] = ()
     inherit_secrets: tuple[str, ...] = ()
     preview: Preview | None = None
 

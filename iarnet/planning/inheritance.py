@@ -6,7 +6,13 @@ from fnmatch import fnmatchcase
 
 from iarnet.models.app import AppOverrides
 from iarnet.models.environment import Environment
-from iarnet.models.variables import ALL_COMPONENTS, is_variable_secret, variable_secret_prefix
+from iarnet.models.variables import (
+    ALL_COMPONENTS,
+    ANALYSIS_SETTINGS,
+    format_variable_key,
+    is_variable_secret,
+    variable_secret_prefix,
+)
 
 # These say how a component runs. Its image, size, location, privileges and release strategy are the parent's own.
 _INHERITED_FIELDS = frozenset(
@@ -16,24 +22,30 @@ _INHERITED_FIELDS = frozenset(
         "rewrite_source",
     }
 )
-_URL_WITH_PASSWORD = re.compile(r"://[^/@:\s]*:[^/@\s]+@")
+_VARIABLE_KEY = re.compile(r"[^.]+\.(?:env|file|build\.args|build)\.(.+)")
+# These select what is deployed, and no component receives them.
+_ANALYSIS_KEYS = frozenset(map(format_variable_key, ANALYSIS_SETTINGS))
 
 
 def inherit_overrides(current: AppOverrides, parent: AppOverrides, environment: Environment) -> AppOverrides:
     """Return the environment's own overrides, completed with the current ones of its parent.
 
-    A secret, or a variable that holds a URL with a password, is inherited only if the environment names it. A secret
+    A variable, a file or a build argument is inherited only if the environment names it. A secret
     variable keeps its ID but moves below the environment, which gets its own copy with its next deployment.
     """
     own = _remove_keys(current, current.inherited)
     taken = own.values.keys() | own.secrets.keys()
 
     def is_inherited(key: str, *, is_secret: bool) -> bool:
-        field, _, name = key.partition(".")[2].partition(".")
-        is_allowed = not is_secret or any(fnmatchcase(name, pattern) for pattern in environment.inherit_secrets)
-        return key not in taken and field in _INHERITED_FIELDS and is_allowed
+        if key in taken or key.partition(".")[2].partition(".")[0] not in _INHERITED_FIELDS:
+            return False
+        variable = _VARIABLE_KEY.match(key)
+        if variable is None or (key in _ANALYSIS_KEYS and not is_secret):
+            return not is_secret
+        patterns = (*environment.inherit_secrets, *(() if is_secret else environment.inherit_variables))
+        return any(fnmatchcase(variable[1], pattern) for pattern in patterns)
 
-    values = {k: v for k, v in parent.values.items() if is_inherited(k, is_secret=bool(_URL_WITH_PASSWORD.search(v)))}
+    values = {key: value for key, value in parent.values.items() if is_inherited(key, is_secret=False)}
     secrets = {
         key: move_variable_secret(name, environment.app) if is_variable_secret(name) else name
         for key, name in parent.secrets.items()
@@ -43,6 +55,16 @@ def inherit_overrides(current: AppOverrides, parent: AppOverrides, environment: 
     return own.model_copy(
         update={"values": values | own.values, "secrets": secrets | own.secrets, "inherited": inherited}
     )
+
+
+def list_withheld_variables(overrides: AppOverrides, parent: AppOverrides) -> tuple[str, ...]:
+    """Return the names of the parent's variables that an environment neither inherits nor sets itself."""
+    return list_variable_names({*parent.values, *parent.secrets} - {*overrides.values, *overrides.secrets})
+
+
+def list_variable_names(keys: Collection[str]) -> tuple[str, ...]:
+    """Return the sorted names of the variables, files and build arguments among override keys."""
+    return tuple(sorted({found[1] for found in map(_VARIABLE_KEY.match, keys) if found}))
 
 
 def restore_inherited(overrides: AppOverrides, complete: AppOverrides, keys: Collection[str]) -> AppOverrides:

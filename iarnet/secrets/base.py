@@ -6,6 +6,7 @@ from datetime import datetime
 from typing import NamedTuple, Protocol
 
 from iarnet.models.component import EnvVar
+from iarnet.models.credential import CredentialScope
 from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.models.variables import SECRET_REFERENCE, variable_secret_prefix
 from iarnet.secrets.redaction import Redactor
@@ -131,8 +132,8 @@ class SecretStore(Protocol):
     `credentials/{name}` (stored by a user). See `qualify_secret_name` for the names of projects.
     """
 
-    async def put(self, name: str, value: str) -> None:
-        """Store a secret, replacing any previous value."""
+    async def put(self, name: str, value: str, scope: CredentialScope | None = None) -> None:
+        """Store a secret, replacing any previous value and, in the same write, its scope if one is given."""
         ...
 
     async def restore(self, name: str, value: str, version: str) -> None:
@@ -161,6 +162,14 @@ class SecretStore(Protocol):
         """Generate a random alphanumeric secret of `length` characters unless the name already exists."""
         ...
 
+    async def get_scope(self, name: str) -> CredentialScope | None:
+        """Return the scope of a credential, or None for any other name."""
+        ...
+
+    async def set_scope(self, name: str, scope: CredentialScope | None) -> None:
+        """Replace the scope of a secret, if it exists."""
+        ...
+
     async def delete(self, prefix: str) -> None:
         """Delete the secret named `prefix` and all secrets below it."""
         ...
@@ -174,6 +183,7 @@ class SecretStore(Protocol):
 
         Raises:
             NotFound: The secret no longer exists.
+            Forbidden: It is a credential.
         """
         ...
 

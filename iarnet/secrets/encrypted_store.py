@@ -21,6 +21,7 @@ from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
 from iarnet.errors import InvalidConfig, InvalidInput, NotFound, StoreUnavailable
 from iarnet.models.component import EnvVar
+from iarnet.models.credential import CredentialScope
 from iarnet.secrets.base import (
     HEADER_BYTES,
     NODE_OWNER,
@@ -30,6 +31,7 @@ from iarnet.secrets.base import (
     is_node_secret,
     split_secret_name,
 )
+from iarnet.secrets.credentials import read_workload_secret
 from iarnet.secrets.masked_values import MaskedValues
 from iarnet.secrets.redaction import Redactor
 
@@ -43,12 +45,20 @@ _PLACEHOLDER = "{secret}"
 class CiphertextStore(Protocol):
     """Storage for encrypted values by name. Prefixes match character by character, not by path segment."""
 
-    async def put(self, name: str, ciphertext: bytes) -> None:
-        """Store a ciphertext, replacing any previous one."""
+    async def put(self, name: str, ciphertext: bytes, scope: CredentialScope | None = None) -> None:
+        """Store a ciphertext, replacing any previous one. Without `scope`, it keeps its scope."""
         ...
 
     async def get(self, name: str) -> bytes | None:
         """Return the ciphertext, or None if the name does not exist."""
+        ...
+
+    async def get_scope(self, name: str) -> CredentialScope | None:
+        """Return the scope of a credential, or None for any other name."""
+        ...
+
+    async def set_scope(self, name: str, scope: CredentialScope | None) -> None:
+        """Replace the scope of a secret, if it exists."""
         ...
 
     async def delete(self, prefix: str) -> None:
@@ -109,12 +119,12 @@ class EncryptedSecretStore:
                 await self.load_row(row)
         await self._masked.retain({*(row.header for row in rows), *map(str.encode, self._held)})
 
-    async def put(self, name: str, value: str) -> None:
+    async def put(self, name: str, value: str, scope: CredentialScope | None = None) -> None:
         """Encrypt and store a secret, unless its value is unchanged. Raises `InvalidInput` for an invalid name."""
         with suppress(NotFound, InvalidConfig):
-            if await self.get(name) == value:
+            if await self.get(name) == value and (scope is None or scope == await self.get_scope(name)):
                 return
-        await self._write(name, value, _FORMAT_VERSION)
+        await self._write(name, value, _FORMAT_VERSION, scope)
 
     async def restore(self, name: str, value: str, version: str) -> None:
         """Encrypt and store a secret with a version of 24 hexadecimal digits. Raises like `put`."""
@@ -150,6 +160,15 @@ class EncryptedSecretStore:
         ciphertext = await self._rows.get(_storage_key(name))
         return None if ciphertext is None else ciphertext[1 : 1 + _NONCE_BYTES].hex()
 
+    async def get_scope(self, name: str) -> CredentialScope | None:
+        """Return the stored scope. A name that the node reserves is a credential even without one."""
+        stored = await self._rows.get_scope(_storage_key(name))
+        return stored or (CredentialScope(purpose="node") if is_node_secret(name) else None)
+
+    async def set_scope(self, name: str, scope: CredentialScope | None) -> None:
+        """Replace the scope of a secret, if it exists."""
+        await self._rows.set_scope(_storage_key(name), scope)
+
     async def ensure(self, name: str, length: int = 32) -> None:
         """Generate a random secret unless it exists. Concurrent calls in this process generate only one."""
         async with self._lock:
@@ -173,7 +192,7 @@ class EncryptedSecretStore:
         """Return the variable's value with `{secret}` substituted, or the bare secret if it has no value."""
         if env.secret is None:
             return env.value
-        secret = await self.get(env.secret)
+        secret = await read_workload_secret(self, env.secret)
         return secret if env.value is None else env.value.replace(_PLACEHOLDER, secret)
 
     def encrypt(self, data: bytes, purpose: str) -> bytes:
@@ -221,14 +240,14 @@ class EncryptedSecretStore:
             self._masked.add(owner, ciphertext[:HEADER_BYTES], value)
         return value
 
-    async def _write(self, name: str, value: str, header: bytes) -> None:
+    async def _write(self, name: str, value: str, header: bytes, scope: CredentialScope | None = None) -> None:
         if not name or name != name.strip("/"):
             raise InvalidInput(f"{name!r} is not a valid secret name.", hint="Use a name such as credentials/github.")
         self._masked.require_room(owner := await self._find_owner(name))
         await self._retire(name)
         nonce = os.urandom(_NONCE_BYTES)
         ciphertext = header + nonce + self._cipher.encrypt(nonce, value.encode(), name.encode())
-        await self._rows.put(_storage_key(name), ciphertext)
+        await self._rows.put(_storage_key(name), ciphertext, scope)
         self._masked.add(owner, ciphertext[:HEADER_BYTES], value)
 
     def _decrypt(self, name: str, ciphertext: bytes) -> str:
@@ -265,10 +284,20 @@ class MemoryCiphertextStore:
 
     def __init__(self) -> None:
         self._ciphertexts: dict[str, bytes] = {}
+        self._scopes: dict[str, CredentialScope | None] = {}
 
-    async def put(self, name: str, ciphertext: bytes) -> None:
+    async def put(self, name: str, ciphertext: bytes, scope: CredentialScope | None = None) -> None:
         """Store a ciphertext in memory."""
+        self._scopes[name] = scope or await self.get_scope(name)
         self._ciphertexts[name] = ciphertext
+
+    async def get_scope(self, name: str) -> CredentialScope | None:
+        """Return the scope of an existing entry, or None."""
+        return self._scopes.get(name) if name in self._ciphertexts else None
+
+    async def set_scope(self, name: str, scope: CredentialScope | None) -> None:
+        """Replace the scope of an entry."""
+        self._scopes[name] = scope
 
     async def get(self, name: str) -> bytes | None:
         """Return the ciphertext, or None if the name does not exist."""

@@ -71,6 +71,14 @@ class SourceStore(Protocol):
         ...
 
 
+@dataclass(frozen=True)
+class CredentialLimit:
+    """The other repositories for which a fetch may use its credential: `urls`, and those that `trusted` uses."""
+
+    urls: tuple[str, ...] = ()
+    trusted: SourceSnapshot | None = None
+
+
 class CommitPruning(Protocol):
     """A source store that can drop commits. They are fetched again when they are next read."""
 

@@ -7,8 +7,8 @@ import shutil
 import tempfile
 from collections.abc import AsyncIterable, AsyncIterator, Awaitable, Callable, Collection
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import asynccontextmanager, closing
-from dataclasses import dataclass
+from contextlib import asynccontextmanager, closing, suppress
+from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import IO
@@ -29,6 +29,7 @@ from iarnet.models.source import GitSource, RemoteRefs, SourceSnapshot
 from iarnet.runtime.ssrf_guard import HostAllowlist
 from iarnet.runtime.tracing import trace_methods
 from iarnet.secrets.base import SecretStore
+from iarnet.sources.base import CredentialLimit
 from iarnet.sources.commit_archive import read_commit_archive, write_commit_archive
 from iarnet.sources.declarations import build_declaration_objects, compute_declaration_commit
 from iarnet.sources.fetch_rollback import GitFetchRollback
@@ -39,7 +40,7 @@ from iarnet.sources.lfs import LfsPointer, fetch_lfs_content, list_lfs_pointers,
 from iarnet.sources.refs import candidate_ref_names, find_commit
 from iarnet.sources.remote import GitRemote, GitRemoteConnector, GitUrlPolicy
 from iarnet.sources.reproducible_tar import tar_stream
-from iarnet.sources.submodules import parse_gitmodules, resolve_submodule_url
+from iarnet.sources.submodules import list_submodule_urls, parse_gitmodules, resolve_submodule_url
 from iarnet.sources.subprocess_runner import run_process
 from iarnet.sources.url import is_full_sha, validate_ref
 
@@ -49,6 +50,7 @@ _SUBMODULE_ENTRY = re.compile(rb"(?:^|\0)160000 commit ([0-9a-f]+)")
 _MAX_NESTING, _MAX_SUBMODULES = 5, 100
 SourceLookup = Callable[[str, str], Awaitable[SourceSnapshot | None]]
 """Looks up the import record of an application's tree, whichever worker imported it."""
+LimitLookup = Callable[[str], Awaitable[CredentialLimit | None]]
 _MAX_MESSAGE, _MAX_AUTHOR = 1000, 200
 
 
@@ -76,6 +78,7 @@ class GitSourceStore:
         allowlist: The only private hosts to allow, whatever `allow_private_hosts` is.
         protected_directories: Directories that submodules must not refer to, in addition to `directory`.
         recall: Finds trees that another worker imported, which are then fetched on first read.
+        find_limit: Finds the limit on an application's use of its credential, if it has one.
         ca_bundle: CA certificates for HTTPS.
         proxy: HTTP proxy. It resolves hostnames, so it also decides which hosts they may resolve to.
 
@@ -95,6 +98,7 @@ class GitSourceStore:
         limits: GitFetchLimits | None = None,
         secrets: SecretStore | None = None,
         recall: SourceLookup | None = None,
+        find_limit: LimitLookup | None = None,
         ca_bundle: Path | None = None,
         proxy: str | None = None,
         git: str = "git",
@@ -113,6 +117,7 @@ class GitSourceStore:
             (self._directory, *protected_directories),
         )
         self._recall = recall
+        self._find_limit = find_limit
         self._locks: dict[str, asyncio.Lock] = {}
         self._source_cache: dict[tuple[str, GitSource, str], SourceSnapshot] = {}
 
@@ -141,7 +146,8 @@ class GitSourceStore:
             if not is_fetched and git.declaration:
                 await self._write_declaration(repository, git.declaration, commit)
             elif not is_fetched:
-                async with self._timeout(), self._remotes.open(git.url, git.credential) as remote:
+                remotes = replace(self._remotes, credential_urls=await self._list_credential_urls(app, git))
+                async with self._timeout(), remotes.open(git.url, git.credential) as remote:
                     await self._fetch_with_submodules(repository, remote, validate_ref(git.ref) or "HEAD", commit)
             source = self._source_cache[app, git, commit] = await self._describe(app, git, commit)
             return source
@@ -268,6 +274,20 @@ class GitSourceStore:
 
     # Fetching
 
+    async def _list_credential_urls(self, app: str, git: GitSource) -> tuple[str, ...] | None:
+        limit = await self._find_limit(app) if self._find_limit and git.credential else None
+        if limit is None:
+            return None
+        urls = [git.url, *limit.urls]
+        if trusted := limit.trusted:
+            # A force push may have removed that commit, which must not block a fetch that needs nothing else.
+            with suppress(RefNotFound):
+                await self.restore(trusted)
+                with closing(await self._open_tree(trusted.app, trusted.tree)) as tree:
+                    urls += await asyncio.to_thread(list_submodule_urls, tree.read, trusted.git.url)
+                    urls.append(await asyncio.to_thread(read_lfs_url, tree.objects, trusted.commit))
+        return tuple(urls)
+
     async def _init(self, repository: Path) -> None:
         await self._git("init", "-q", "--bare", "--template=", "--initial-branch=main", "--", str(repository))
 
@@ -340,7 +360,7 @@ class GitSourceStore:
         for path, (sha, declared_url) in missing.items():
             try:
                 url = resolve_submodule_url(remote.url, declared_url)
-                async with remote.child_connector.open(url, self._remotes.credential_for(remote, url)) as inner:
+                async with remote.open_submodule(url) as inner:
                     await self._fetch_commit(repository, inner, "", sha)
                     fetched += [sha, *await self._fetch_submodules(repository, inner, sha, depth + 1)]
             except IarnetError as error:

@@ -192,7 +192,8 @@ async def _send_request(
     for _ in range(_MAX_REDIRECTS + 1):
         if url.scheme not in ("http", "https") or url.userinfo:
             raise InvalidUrl("Its URL is not HTTP or HTTPS, or has a password.", hint="Use https://host/path.")
-        addresses, credential = await remote.authorize_request(f"{url.scheme}://{url.netloc.decode()}")
+        origin, path = f"{url.scheme}://{url.netloc.decode()}", url.raw_path.decode().partition("?")[0]
+        addresses, credential = await remote.authorize_request(origin, path)
         sent = httpx.Headers(credential)
         sent.update(headers)
         sent.update({"Host": url.netloc.decode(), "Accept-Encoding": "identity"})
@@ -204,7 +205,7 @@ async def _send_request(
         else:
             response = await _send_to_address(remote, last, url, sent, body, target, max_bytes)
         if not response.has_redirect_location:
-            return _require_success(response.status_code)
+            return _require_success(response.status_code, remote.explain_withheld_credential(origin + path))
         previous, url = url, url.join(response.headers["Location"])
         if (url.scheme, url.netloc) != (previous.scheme, previous.netloc):
             headers = httpx.Headers({k: v for k, v in headers.items() if k in ("accept", "content-type")})
@@ -238,10 +239,12 @@ async def _send_to_address(
         return response
 
 
-def _require_success(status: int) -> None:
+def _require_success(status: int, access_hint: str) -> None:
     message = f"The LFS server responded with status {status}."
     if status in (401, 403):
-        raise AccessDenied(message, hint="Pass a credential that can read the repository, with --credential.")
+        raise AccessDenied(
+            message, hint=access_hint or "Pass a credential that can read the repository, with --credential."
+        )
     if status == 429 or status >= 500:  # the only kind that is retried
         raise SourceError(message, hint="Try again later, and check the LFS quota of the repository.")
     if not 200 <= status < 300:

@@ -12,7 +12,16 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from urllib.parse import unquote, urlsplit
 
-from iarnet.errors import IarnetError, InvalidInput, InvalidUrl, PrerequisiteMissing, RepositoryNotFound, SourceError
+from iarnet.errors import (
+    AccessDenied,
+    IarnetError,
+    InvalidInput,
+    InvalidUrl,
+    PrerequisiteMissing,
+    RepositoryNotFound,
+    SourceError,
+)
+from iarnet.models.credential import CredentialScope, matches_destination
 from iarnet.models.source import RemoteRefs
 from iarnet.runtime.ssrf_guard import (
     GIT_HINT,
@@ -22,9 +31,9 @@ from iarnet.runtime.ssrf_guard import (
     resolve_host_addresses,
 )
 from iarnet.secrets.base import SecretStore, credential_secret_name
+from iarnet.secrets.credentials import read_credential
 from iarnet.secrets.redaction import Redactor
 from iarnet.sources.git_env import (
-    GitConfig,
     GitExecutableConfig,
     build_git_env,
     build_ssh_command,
@@ -66,7 +75,8 @@ class GitRemoteConnector:
 
     `keys` is a private directory for temporary SSH key files and `known_hosts`. `parent` is the repository that named
     the URLs, as submodules or redirects, or None if the operator did. A URL that a repository names has no more
-    access than that repository, and none to `protected_directories`.
+    access than that repository, and none to `protected_directories`. `credential_urls` narrows the destinations of
+    every credential.
     """
 
     program: GitExecutableConfig
@@ -75,26 +85,24 @@ class GitRemoteConnector:
     secrets: SecretStore | None
     protected_directories: tuple[Path, ...] = ()
     parent: "GitRemote | None" = None
+    credential_urls: tuple[str, ...] | None = None
 
     @contextlib.asynccontextmanager
     async def open(self, url: str, credential: str | None) -> AsyncIterator["GitRemote"]:
         """Validate a URL and yield a remote that authenticates with the named credential.
 
-        Raises `InvalidUrl`, `SourceError`, or `NotFound` if the credential does not exist.
+        Raises `InvalidUrl`, `SourceError`, or as `read_credential`.
         """
         parsed = self.parse_url(url)
-        secret = await self._load_credential(credential) if credential else None
+        secret, scope = "", None
+        if credential and parsed.scheme != "file":
+            secret, scope = await self._load_credential(credential, url)
         with contextlib.ExitStack() as stack:
             key = stack.enter_context(_key_file(self.keys, secret)) if secret and parsed.scheme == "ssh" else None
-            header = _authorization(parsed, secret) if secret and not key else ()
+            header = _authorization(parsed, secret) if secret and not key else ""
             redact = await Redactor().extend([secret] if secret else [])
-            access = _RemoteAuth(parsed.origin, credential, header, key, redact)
+            access = _RemoteAuth(credential, scope, header, key, redact)
             yield GitRemote(self, parsed, await self.resolve_host(parsed), access)
-
-    def credential_for(self, remote: "GitRemote", url: str) -> str | None:
-        """Return the credential of `remote` if `url` has the origin it was given for, else None."""
-        access = remote.access
-        return access.credential if self.parse_url(url).origin == access.origin else None
 
     async def resolve_host(self, url: RepositoryUrl) -> tuple[str, ...]:
         """Resolve and check the URL's host. The result is empty for local paths and proxied URLs."""
@@ -152,19 +160,19 @@ class GitRemoteConnector:
             for directory in self.protected_directories
         )
 
-    async def _load_credential(self, credential: str) -> str:
+    async def _load_credential(self, credential: str, url: str) -> tuple[str, CredentialScope]:
         if self.secrets is None:
             raise PrerequisiteMissing(
                 "This node has no secret store.", where=credential, hint="Configure secrets.key_file."
             )
-        return await self.secrets.get(credential_secret_name(credential))
+        return await read_credential(self.secrets, credential_secret_name(credential), "git", url)
 
 
 @dataclass(frozen=True)
 class _RemoteAuth:
-    origin: str
     credential: str | None
-    header: GitConfig = field(repr=False)
+    scope: CredentialScope | None
+    authorization: str = field(repr=False)
     key: Path | None
     redact: Callable[[str], str] = field(repr=False)
 
@@ -182,6 +190,21 @@ class GitRemote:
     def child_connector(self) -> GitRemoteConnector:
         """The connector for URLs that this repository names."""
         return replace(self.connector, parent=self)
+
+    def open_submodule(self, url: str) -> contextlib.AbstractAsyncContextManager["GitRemote"]:
+        """Open a repository that this one names, with the credential only if it may be sent there."""
+        is_same_kind = (self.child_connector.parse_url(url).scheme == "ssh") == (self.url.scheme == "ssh")
+        return self.child_connector.open(
+            url, self.access.credential if is_same_kind and self._may_send(url) else None
+        )
+
+    def explain_withheld_credential(self, url: str) -> str:
+        """Return the next step if there is a credential that may not be sent to a URL, or else an empty string."""
+        if not self.access.scope or self._may_send(url):
+            return ""
+        if self.access.scope.allows("git", url):
+            return "A preview may not use the credential here. Run `iarnet previews configure APP --repository URL`."
+        return "The credential is not for this URL. Store it again with `iarnet secrets set` and one more --url."
 
     async def list_refs(self, *patterns: str) -> dict[str, str]:
         """Map the refs that end with one of `patterns` to their SHAs. `HEAD` is the default branch."""
@@ -222,17 +245,17 @@ class GitRemote:
         )
         return result.returncode == 0
 
-    async def authorize_request(self, origin: str) -> tuple[tuple[str, ...], dict[str, str]]:
+    async def authorize_request(self, origin: str, path: str) -> tuple[tuple[str, ...], dict[str, str]]:
         """Check an HTTP origin that this repository names, such as `https://host:8443`. Raises `InvalidUrl`.
 
         Returns:
             The addresses to connect to, which are empty behind a proxy, and the headers with the credential, which
-            are empty unless it was given for that origin.
+            are empty unless it may be sent to the percent-encoded `path` there.
         """
         connector = self.child_connector
         url = connector.parse_url(f"{origin}/lfs")
-        headers = (value.partition(": ") for _, value in self.access.header if url.origin == self.access.origin)
-        return await connector.resolve_host(url), {name: value for name, _, value in headers}
+        authorization = self._get_authorization(origin + path)
+        return await connector.resolve_host(url), {"Authorization": authorization} if authorization else {}
 
     async def authenticate_lfs(self) -> bytes:
         """Ask an SSH server for the URL and the headers of its LFS API, as JSON. Raises `RepositoryNotFound`."""
@@ -266,16 +289,28 @@ class GitRemote:
             await self._follow_redirect()
         raise self._to_error(result.stderr)
 
+    def _may_send(self, url: str) -> bool:
+        scope, limit = self.access.scope, self.connector.credential_urls
+        return bool(scope and scope.allows("git", url)) and (limit is None or matches_destination(url, limit))
+
+    def _get_authorization(self, url: str) -> str:
+        return self.access.authorization if self._may_send(url) else ""
+
     def _to_error(self, stderr: str) -> IarnetError:
         found = classify_remote_git_error(
             self.access.redact(stderr), where=self._location(), authenticated=bool(self.access.credential)
         )
+        hint = (self.connector.parent or self).explain_withheld_credential(self.url.text)
+        if hint and isinstance(found, AccessDenied | RepositoryNotFound):
+            return type(found)(found.message, where=found.where, hint=hint, log=found.log)
         directory = Path(self.url.path)
         is_directory = self.url.scheme == "file" and directory.is_dir()
         return not_a_repository_error(directory) if is_directory and isinstance(found, RepositoryNotFound) else found
 
     def _environment(self, repository: Path | None = None) -> dict[str, str]:
-        config = pinned_remote_git_config(self.url, self.addresses) + self.access.header
+        config = pinned_remote_git_config(self.url, self.addresses)
+        if authorization := self._get_authorization(self.url.text):
+            config += ((f"http.{self.url.origin}/.extraHeader", f"Authorization: {authorization}"),)
         env = build_git_env(self.connector.program, repository=repository, config=config)
         if self.url.scheme != "ssh":
             return env
@@ -290,7 +325,7 @@ class GitRemote:
         return env | {"GIT_SSH_COMMAND": command, "GIT_SSH_VARIANT": "ssh"}
 
     async def _follow_redirect(self) -> None:
-        """Follow an HTTP redirect if its target is allowed. Credentials are only sent to the first origin."""
+        """Follow an HTTP redirect if its target is allowed. The credential follows only within its destinations."""
         env = self._environment() | {"GIT_TRACE_CURL": "1", "GIT_TRACE_CURL_NO_DATA": "1"}
         result = await run_process(
             [self.connector.program.git, "ls-remote", "-q", "--", self.url.text, "HEAD"], env=env
@@ -319,19 +354,13 @@ def _are_public(addresses: tuple[str, ...]) -> bool:
     return bool(addresses) and all(is_public_address(ipaddress.ip_address(each.split("%")[0])) for each in addresses)
 
 
-def _authorization(url: RepositoryUrl, secret: str) -> GitConfig:
-    """Return Git configuration that sends a token or `user:password` to the URL's origin only.
-
-    Redirects and submodules on other origins never receive it.
-    """
-    if url.scheme not in ("http", "https"):
-        return ()
+def _authorization(url: RepositoryUrl, secret: str) -> str:
+    """Return the value of the `Authorization` header for a token or `user:password`."""
     if not secret.strip() or re.search(r"[\x00-\x1f]", secret.strip()):
         hint = "Store a token for HTTPS URLs, or a private key for SSH URLs."
         raise InvalidInput("The credential is not a valid token.", where=url.host, hint=hint)
     pair = secret.strip() if ":" in secret else f"x-access-token:{secret.strip()}"
-    value = base64.b64encode(pair.encode()).decode()
-    return ((f"http.{url.origin}/.extraHeader", f"Authorization: Basic {value}"),)
+    return f"Basic {base64.b64encode(pair.encode()).decode()}"
 
 
 @contextlib.contextmanager

@@ -2,10 +2,12 @@
 
 import posixpath
 import re
+from collections.abc import Callable
+from contextlib import suppress
 from urllib.parse import urlsplit, urlunsplit
 
 from iarnet.errors import InvalidUrl
-from iarnet.sources.url import RepositoryUrl
+from iarnet.sources.url import RepositoryUrl, parse_repository_url
 
 _SECTION = re.compile(r'^\s*\[\s*submodule\s+"(?P<name>(?:[^"\\]|\\.)*)"\s*\]\s*$', re.IGNORECASE)
 _KEY = re.compile(r"[A-Za-z][A-Za-z0-9-]*")
@@ -38,6 +40,22 @@ def resolve_submodule_url(parent: RepositoryUrl, url: str) -> str:
     if parent.scheme == "https" and parent.port == 443 and same_host:
         return f"https://{parent.host}/{same_host['path'].lstrip('/')}"
     return url
+
+
+def list_submodule_urls(read: Callable[[str], bytes | None], url: str) -> list[str]:
+    """Return the URLs of a repository's submodules at all levels. `read` returns a file of its fetched tree."""
+    found, pending = {"": url}, [""]
+    while pending:
+        prefix = pending.pop()
+        text = (read(f"{prefix}.gitmodules") or b"").decode("utf-8", "replace")
+        for path, declared in parse_gitmodules(text).items():
+            if (inner := f"{prefix}{path}/") not in found:
+                with suppress(InvalidUrl):
+                    found[inner] = resolve_submodule_url(
+                        parse_repository_url(found[prefix], allow_http=True), declared
+                    )
+                    pending.append(inner)
+    return [each for prefix, each in found.items() if prefix]
 
 
 def _join_relative(parent: RepositoryUrl, url: str) -> str:

@@ -35,7 +35,7 @@ class RepositoryUrl:
 
     @property
     def origin(self) -> str:
-        """The scheme, host and port, which form the scope of a credential."""
+        """The scheme, host and port."""
         host = f"[{self.host}]" if ":" in self.host else self.host
         return f"{self.scheme}://{host}:{self.port}"
 

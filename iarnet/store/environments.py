@@ -31,6 +31,7 @@ from iarnet.store.tables import preview_policies, volumes
 
 _POLICIES = select(preview_policies.c.policy)
 _POLLED_HEADS = select(preview_policies.c.polled_heads)
+_MARKS = {"inherit_variables", "inherit_secrets"}
 _ANY_VOLUME = select(volumes.c.app).limit(1)
 
 
@@ -41,10 +42,25 @@ class SqlEnvironmentRepository:
         self._database = database
         self._clock = clock
 
-    async def create(self, base: str, name: str, *, ref: str | None, inherit_secrets: tuple[str, ...]) -> Environment:
+    async def create(
+        self,
+        base: str,
+        name: str,
+        *,
+        ref: str | None,
+        inherit_secrets: tuple[str, ...],
+        inherit_variables: tuple[str, ...] = (),
+    ) -> Environment:
         """Insert the application and its link."""
         app, now = derive_environment_app(base, name), self._clock()
-        environment = Environment(app=app, base=base, name=name, parent=base, inherit_secrets=inherit_secrets)
+        environment = Environment(
+            app=app,
+            base=base,
+            name=name,
+            parent=base,
+            inherit_variables=inherit_variables,
+            inherit_secrets=inherit_secrets,
+        )
         await self._database.write_serializable(lambda c: _insert(c, _read_base(c, base), environment, ref, now))
         return environment
 
@@ -70,9 +86,14 @@ class SqlEnvironmentRepository:
                 message = f"{parent} is not a permanent environment of {base}."
                 raise InvalidInput(message, where="inherit_from", hint=f"Use one of: {', '.join(choices)}.")
             values: dict[str, Any] = {"parent": parent, "policy": policy}
-            if policy.branches != _read_policy(connection, base).branches:
+            previous = _read_policy(connection, base)
+            if policy.branches != previous.branches:
                 values["polled_heads"] = None
             upsert_row(connection, preview_policies, {"app": base}, values)
+            if (marks := policy.model_dump(include=_MARKS)) != previous.model_dump(include=_MARKS):
+                for each in (each for each in list_environments(connection, base, parent) if each.preview):
+                    write_environment(connection, each.model_copy(update=marks))
+                    update_inherited_overrides(connection, each.app)
 
         await self._database.write_serializable(work)
 
@@ -208,6 +229,7 @@ def _insert_preview(
         base=base.name,
         name=name,
         parent=policy.inherit_from or base.name,
+        inherit_variables=policy.inherit_variables,
         inherit_secrets=policy.inherit_secrets,
         preview=preview,
     )

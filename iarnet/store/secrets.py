@@ -1,13 +1,15 @@
 """SQL storage of encrypted secret values. Encryption is done by `iarnet.secrets`."""
 
-from sqlalchemy import ColumnElement, delete, func, select
+from sqlalchemy import ColumnElement, delete, func, select, update
 
+from iarnet.models.credential import CredentialScope
 from iarnet.store.base import Clock
 from iarnet.store.database import Database
 from iarnet.store.statements import select_rows, upsert_row
 from iarnet.store.tables import secrets
 
 _CIPHERTEXT = select(secrets.c.sealed)
+_SCOPE = select(secrets.c.scope)
 
 
 class SqlSecretRepository:
@@ -17,14 +19,23 @@ class SqlSecretRepository:
         self._database = database
         self._clock = clock
 
-    async def put(self, name: str, ciphertext: bytes) -> None:
+    async def put(self, name: str, ciphertext: bytes, scope: CredentialScope | None = None) -> None:
         """Upsert an encrypted value, with the current time."""
-        values = {"sealed": ciphertext, "written_at": self._clock()}
+        values = {"sealed": ciphertext, "written_at": self._clock(), **({"scope": scope} if scope else {})}
         await self._database.write(lambda connection: upsert_row(connection, secrets, {"name": name}, values))
 
     async def get(self, name: str) -> bytes | None:
         """Read an encrypted value, or None."""
         return await self._database.read(lambda connection: select_rows(connection, _CIPHERTEXT, name=name).scalar())
+
+    async def get_scope(self, name: str) -> CredentialScope | None:
+        """Read the column `scope`."""
+        return await self._database.read(lambda connection: select_rows(connection, _SCOPE, name=name).scalar())
+
+    async def set_scope(self, name: str, scope: CredentialScope | None) -> None:
+        """Update the column `scope`."""
+        statement = update(secrets).where(secrets.c.name == name).values(scope=scope)
+        await self._database.write(lambda connection: connection.execute(statement).rowcount)
 
     async def delete(self, prefix: str) -> None:
         """Delete the rows whose names start with `prefix`."""

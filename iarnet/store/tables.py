@@ -31,6 +31,7 @@ from iarnet.models.backup import Backup, Restore
 from iarnet.models.backup_schedule import BackupSchedule
 from iarnet.models.backup_target import BackupTarget
 from iarnet.models.control import ControlEntry
+from iarnet.models.credential import CredentialScope
 from iarnet.models.deployment import DeploymentFailure, DeploymentProgress
 from iarnet.models.devices import DeviceGrant, DeviceNeeds
 from iarnet.models.domains import AcmeChallenge, Certificate, Domain
@@ -721,6 +722,7 @@ secrets = Table(
     Column("name", Text, primary_key=True),
     Column("sealed", LargeBinary, nullable=False),
     Column("written_at", UtcDateTime, nullable=False),
+    Column("scope", JsonDocument(CredentialScope)),
 )
 
 # In the following tables, `node` is the name of the observing node: several nodes may share a database.

@@ -21,6 +21,7 @@ from iarnet.scheduling.queue.task_graph import expand_submission
 from iarnet.scheduling.queue.task_lifecycle import request_stop
 from iarnet.scheduling.queue.task_queue import require_possible_fit
 from iarnet.secrets.base import SecretStore, is_reserved_secret, qualify_secret_name
+from iarnet.secrets.credentials import build_unmountable_error
 from iarnet.store.base import Clock, Store
 from iarnet.tasks.allocations import AllocationService
 from iarnet.tasks.base import TaskPolicy
@@ -194,6 +195,8 @@ class TaskService:
             is_providers = any(stored in each.secrets.values() for each in registrations)
             if name.startswith("@") or is_reserved_secret(stored, TASK_APP) or is_providers:
                 raise InvalidInput(f"The secret {name!r} belongs to the node or an app.", where=where, hint=hint)
+            if await self.secrets.get_scope(stored):
+                raise build_unmountable_error(stored)
             if stored not in await self.secrets.names(stored):
                 raise NotFound(f"Secret {name!r} not found.", where=where, hint=hint)
 

@@ -27,6 +27,8 @@ def test_a_preview_is_created_promoted_and_deleted(
 ) -> None:
     source = application(tmp_path / "staged", server(stop_grace_period="1s"))
     node.ok("import", source.url, "--name", "staged")
+    values = {"web.env.TITLE": "Shop", "web.env.DB_URL": "production"}
+    node.api("PATCH", "/api/v1/apps/staged/settings", {"values": values}).raise_for_status()
     page.goto("/ui/apps/staged/environments")
     dialog = page.get_by_role("dialog")
 
@@ -37,10 +39,12 @@ def test_a_preview_is_created_promoted_and_deleted(
 
     page.get_by_role("button", name="New environment").click()
     dialog.get_by_label("Name", exact=True).fill("test")
+    dialog.get_by_label("Inherited variables").fill("*")
     submit("Create")
     page.get_by_role("button", name="Preview settings").click()
     dialog.get_by_label("Parent domain").fill("preview.localhost")
     dialog.get_by_label("Inherit variables from").select_option("staged-test")
+    dialog.get_by_label("Inherited variables").fill("TITLE")
     dialog.get_by_label("Databases").select_option("empty")
     submit("Save")
     policy = node.ok("--json", "previews", "configure", "staged").json
@@ -51,6 +55,7 @@ def test_a_preview_is_created_promoted_and_deleted(
     submit("Deploy")
     preview = page.get_by_role("row").filter(has=page.get_by_role("link", name="br-main", exact=True))
     expect(preview.locator("[data-status=running]")).to_be_visible(timeout=WAIT_MS)
+    expect(preview.get_by_text("Withheld: DB_URL", exact=True)).to_be_visible()
     expect(preview).to_contain_text("https://staged-br-main.preview.localhost")
     page.get_by_role("button", name="Set the TTL of staged-br-main").click()
     dialog.get_by_label("TTL in hours").fill("5.4")

@@ -8,19 +8,21 @@ from iarnet.analysis.service.base import Analyzer, ManifestAnalyzer
 from iarnet.analysis.service.local import BuiltInAnalyzer
 from iarnet.analysis.service.one_off_analyzer import OneOffAnalyzer
 from iarnet.analysis.service.temp_dirs import TempDirectories
+from iarnet.apps.environments.preview_credentials import find_credential_limit
 from iarnet.config.settings import Settings
 from iarnet.models.analysis import Analysis
 from iarnet.runtime.ssrf_guard import HostAllowlist
 from iarnet.secrets.base import SecretStore
 from iarnet.sources.base import SourceStore, SourceTree
 from iarnet.sources.downloads import SourceDownloader
-from iarnet.sources.git import GitFetchLimits, GitSourceStore, SourceLookup
+from iarnet.sources.git import GitFetchLimits, GitSourceStore
+from iarnet.store.base import Store
 
 
 def create_source_store(
-    settings: Settings, secrets: SecretStore, directory: Path, recall: SourceLookup | None = None
+    settings: Settings, secrets: SecretStore, directory: Path, store: Store | None = None
 ) -> GitSourceStore:
-    """Create a Git source store in `directory`, with the configured limits."""
+    """Create a Git source store in `directory`, with the configured limits. `store` knows its applications."""
     git = settings.git
     return GitSourceStore(
         directory,
@@ -30,7 +32,8 @@ def create_source_store(
         protected_directories=(settings.data_dir, settings.workspace_dir),
         limits=GitFetchLimits(git.max_bytes, git.max_files, git.timeout_s),
         secrets=secrets,
-        recall=recall,
+        recall=store.revisions.find_source_by_tree if store else None,
+        find_limit=partial(find_credential_limit, store) if store else None,
         ca_bundle=git.ca_bundle,
         proxy=git.proxy or None,
         git=git.binary,

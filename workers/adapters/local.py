@@ -92,7 +92,7 @@ async def open_local_adapters(
     stack.push_async_callback(audit.aclose)
 
     network = NetworkHandle(will_start=role == "node")
-    sources = create_source_store(settings, secrets, settings.workspace_dir, store.revisions.find_source_by_tree)
+    sources = create_source_store(settings, secrets, settings.workspace_dir, store)
     clusters = NodeClusters(settings, owner, secrets, environment.service_account)
     docker = _build_docker_options(settings, secrets)
     providers = ProviderRegistry(

@@ -2,8 +2,9 @@
 
 from typing import Literal
 
-from fastapi import APIRouter, Response
+from fastapi import APIRouter, Request, Response
 
+from api.audit import get_request_audit
 from api.deps import ContextDep, StarterDep
 from api.errors import error_responses
 from api.permissions import AccessDep, PrincipalDep, VisibleProjectsDep, require
@@ -75,6 +76,7 @@ async def run_application(
     access: AccessDep,
     principal: PrincipalDep,
     starter: StarterDep,
+    request: Request,
     response: Response,
 ) -> CompatDeployAccepted:
     """Start a stopped application at its last revision, or deploy the latest commit of any other."""
@@ -84,7 +86,8 @@ async def run_application(
         run = await start_app(app.name, context, starter, response)
     else:
         await require_ordinary_app(context.store, app.name)
-        run = await deploy_app(app.name, context, starter, SecretScope(context, principal, app.project), response)
+        scope = SecretScope(context, principal, app.project, get_request_audit(request))
+        run = await deploy_app(app.name, context, starter, scope, response)
     return CompatDeployAccepted(id=app.name, **run.model_dump())
 
 

@@ -5,6 +5,7 @@ from datetime import datetime
 from iarnet.models.access import SYSTEM_ACTOR
 from iarnet.models.app import AppEvent
 from iarnet.models.environment import Environment, PreviewSource
+from iarnet.planning.inheritance import list_withheld_variables
 from iarnet.sources.url import validate_ref
 from iarnet.store.base import Store
 
@@ -27,6 +28,9 @@ async def open_preview(
     )
     if is_new:
         message = f"created the preview {environment.app} of {source.description}"
+        app, parent = await store.apps.get(environment.app), await store.apps.get(environment.parent or base)
+        if withheld := list_withheld_variables(app.settings, parent.settings):
+            message += f"; withheld variables: {', '.join(withheld)}"
         await add_preview_event(store, environment, "preview.created", message, now, actor=actor)
     return environment
 

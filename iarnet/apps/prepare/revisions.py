@@ -53,6 +53,7 @@ from iarnet.planning.source_rewrites import replace_rewrite_warnings
 from iarnet.providers.base import ImageTags, Providers
 from iarnet.runtime import fault_injection
 from iarnet.secrets.base import SecretStore
+from iarnet.secrets.credentials import read_workload_secret
 from iarnet.sources.base import SourceStore, SourceTree
 from iarnet.store.base import Clock, Store
 from iarnet.tasks.job_runs import validate_schedules
@@ -563,7 +564,7 @@ class RevisionResolver:
         referenced = {name for component in revision.components for name in component.secret_names}
         built_with = {each.secret for c in revision.components for each in c.build_secrets if each.secret}
         for name in sorted((referenced & user_provided) | built_with):
-            await self._secrets.get(name)
+            await read_workload_secret(self._secrets, name)
         missing = [name for name in sorted(referenced - user_provided) if not await self._secrets.get_version(name)]
         for name in missing:
             await self._secrets.ensure(name)

@@ -8,7 +8,7 @@ from pathlib import Path
 from iarnet.apps.prepare.revisions import RevisionResolver
 from iarnet.apps.recreation.adaptation import build_predecessor, lift_constraints, pause_triggers, rename_secrets
 from iarnet.apps.recreation.resources import ResourceRecreator, map_resource_names
-from iarnet.apps.recreation.secrets import add_secrets, map_secret_names
+from iarnet.apps.recreation.secrets import add_secrets, map_credential_scopes, map_secret_names
 from iarnet.data.backups.manifests import list_job_versions, read_manifest
 from iarnet.data.backups.restic import ResticRepository
 from iarnet.data.backups.targets import BackupTargets
@@ -110,7 +110,7 @@ class AppRecreator:
         )
         stored = names | {webhook_secret_name(manifest.backup.app): webhook_secret_name(request.app)}
         values = {stored[name]: value for name, value in manifest.secrets.items() if name in stored}
-        async with add_secrets(self.secrets, values, writer.notes):
+        async with add_secrets(self.secrets, values, map_credential_scopes(manifest, names), writer.notes):
             try:
                 if backup.resource:
                     configuration, revision = await self._create_resource(request, manifest, writer), None

@@ -25,6 +25,12 @@ from iarnet.models.quantity import format_uptime, parse_duration
 _PreviewArgument = Annotated[
     str, typer.Argument(metavar="PREVIEW", help="The preview's application, such as shop-pr-12.", show_default=False)
 ]
+_InheritVariableOption = Annotated[
+    list[str] | None,
+    typer.Option(
+        "--inherit-variable", metavar="NAME", help="Inherit this plain variable. May be a pattern. Repeatable."
+    ),
+]
 _InheritSecretOption = Annotated[
     list[str] | None,
     typer.Option(
@@ -46,7 +52,8 @@ def list_environments(ctx: typer.Context, app: AppArgument) -> None:
         (each["name"], each["app"], colorize_status(each["status"]), each["ref"] or "(default)", _describe(each))
         for each in found["environments"]
     ]
-    return session.output.print_table(("environment", "application", "status", "ref", "runs"), rows)
+    session.output.print_table(("environment", "application", "status", "ref", "runs"), rows)
+    return _print_withheld(session, found["environments"])
 
 
 def create_environment(
@@ -56,16 +63,23 @@ def create_environment(
     ref: Annotated[
         str | None, typer.Option("--ref", metavar="REF", help="Its branch or tag. Defaults to the application's.")
     ] = None,
+    inherit_variables: _InheritVariableOption = None,
     inherit_secrets: _InheritSecretOption = None,
 ) -> None:
     """Create an environment of an application.
 
-    It is the application APP-NAME, which inherits the variables of APP and has its own data.
+    It is the application APP-NAME, which inherits the named variables of APP and has its own data.
     """
     session = get_session(ctx)
-    body = {"name": name, "ref": ref, "inherit_secrets": inherit_secrets or []}
+    body = {
+        "name": name,
+        "ref": ref,
+        "inherit_variables": inherit_variables or [],
+        "inherit_secrets": inherit_secrets or [],
+    }
     run = session.client.post("apps", validate_app_name(app), "environments", body=body)
     follow_run(session, run)
+    _report_withheld(session, run["app"], f"Set its own values with `iarnet env set {run['app']}`.")
     session.output.print_result(run, f"Created {run['app']}. Deploy it with `iarnet deploy {run['app']}`.")
 
 
@@ -118,7 +132,8 @@ def list_previews(ctx: typer.Context, app: AppArgument) -> None:
         (p["app"], colorize_status(p["status"]), p["ref"], format_time(p["expires_at"]), " ".join(p["urls"]))
         for p in previews
     ]
-    return session.output.print_table(("preview", "status", "branch", "expires", "urls"), rows)
+    session.output.print_table(("preview", "status", "branch", "expires", "urls"), rows)
+    return _print_withheld(session, previews)
 
 
 def create_preview(
@@ -135,6 +150,9 @@ def create_preview(
     session = get_session(ctx)
     body = {"branch": branch, "ttl_s": _parse_ttl(ttl)}
     run = session.client.post("apps", validate_app_name(app), "previews", body=body)
+    # First, because a missing variable may fail the deployment.
+    hint = f"To pass one on, run `iarnet previews configure {app}` with --inherit-variable or --inherit-secret."
+    _report_withheld(session, run["app"], hint)
     report_outcome(session, run["app"], "deploy", run, detach=detach)
     if not session.output.json:
         listed = session.client.get("apps", app, "environments")["environments"]
@@ -183,7 +201,14 @@ def configure_previews(
     inherit_from: Annotated[
         str | None, typer.Option(metavar="APP", help="The environment whose variables previews inherit.")
     ] = None,
+    inherit_variables: _InheritVariableOption = None,
     inherit_secrets: _InheritSecretOption = None,
+    repositories: Annotated[
+        list[str] | None,
+        typer.Option(
+            "--repository", metavar="URL", help="Use the Git credential for this submodule too. Repeatable."
+        ),
+    ] = None,
     databases: Annotated[
         str | None,
         typer.Option(metavar="KIND", help="What a preview gets for each bound resource: none, empty or backup."),
@@ -203,6 +228,8 @@ def configure_previews(
         "limit": limit,
         "databases": databases,
         "inherit_from": inherit_from,
+        "repositories": list(filter(None, repositories)) if repositories else None,
+        "inherit_variables": list(filter(None, inherit_variables)) if inherit_variables else None,
         "inherit_secrets": list(filter(None, inherit_secrets)) if inherit_secrets else None,
     }
     policy = session.client.get("apps", validate_app_name(app), "preview-policy")
@@ -217,10 +244,24 @@ def configure_previews(
         ("ttl", format_uptime(policy["ttl_s"])),
         ("limit", policy["limit"]),
         ("inherits from", policy["inherit_from"] or "the base application"),
+        ("inherited variables", ", ".join(policy["inherit_variables"]) or "none"),
         ("inherited secrets", ", ".join(policy["inherit_secrets"]) or "none"),
+        ("other repositories", ", ".join(policy["repositories"]) or "none"),
         ("databases", policy["databases"]),
     ]
     return session.output.print_table(("setting", "value"), rows)
+
+
+def _report_withheld(session: CliSession, app: str, hint: str) -> None:
+    if not session.output.json:
+        listed = session.client.get("apps", app, "environments")["environments"]
+        _print_withheld(session, [each for each in listed if each["app"] == app], hint)
+
+
+def _print_withheld(session: CliSession, environments: list[dict[str, Any]], hint: str = "") -> None:
+    for each in environments:
+        if names := ", ".join(each["withheld_variables"]):
+            session.output.print_note(f"Withheld from {each['app']}: {names}. {hint}".strip())
 
 
 def _describe(environment: dict[str, Any]) -> str:

@@ -1,7 +1,7 @@
 """The `secrets` commands. Values are stored encrypted and can't be read back."""
 
 import sys
-from typing import Annotated
+from typing import Annotated, Any
 
 import typer
 
@@ -14,26 +14,36 @@ _SecretArgument = Annotated[
 ]
 
 
-def set_secret(ctx: typer.Context, name: _SecretArgument) -> None:
+def set_secret(
+    ctx: typer.Context,
+    name: _SecretArgument,
+    urls: Annotated[
+        list[str] | None,
+        typer.Option(
+            "--url", metavar="URL", help="A repository, group or host that a Git credential is for. Repeatable."
+        ),
+    ] = None,
+) -> None:
     """Store a secret.
 
     The value is read from a prompt or from standard input, because other users can see command-line arguments.
     """
     session = get_session(ctx)
-    stored = session.client.put("secrets", name, body={"value": read_secret_value(session)})
+    stored = session.client.put("secrets", name, body={"value": read_secret_value(session), "urls": urls or []})
     hints = (
         f"{app} still uses the old value. Run `iarnet deploy {app} --no-fetch`." for app in stored["outdated_apps"]
     )
-    session.output.print_result(stored | {"stored": True}, "\n".join((f"Stored secret {name}.", *hints)))
+    session.output.print_result(
+        stored | {"stored": True}, "\n".join((f"Stored secret {_describe(name, stored['scope'])}.", *hints))
+    )
 
 
 def list_secrets(ctx: typer.Context) -> None:
     """List secret names."""
     session = get_session(ctx)
     found = session.client.get("secrets")
-    session.output.print_result(
-        found, "\n".join(found["names"]) or "No secrets. Add one with `iarnet secrets set NAME`."
-    )
+    lines = (_describe(name, found["credentials"].get(name)) for name in found["names"])
+    session.output.print_result(found, "\n".join(lines) or "No secrets. Add one with `iarnet secrets set NAME`.")
 
 
 def delete_secret(
@@ -63,3 +73,13 @@ def read_secret_value(session: CliSession, prompt: str = "Value") -> str:
             hint="Pipe the value to standard input, or run the command in a terminal.",
         )
     return value
+
+
+def _describe(name: str, scope: dict[str, Any] | None) -> str:
+    if scope is None:
+        return name
+    if scope["purpose"] == "unassigned":
+        return f"{name} (credential; an administrator's first use sets its destination)"
+    destinations = f" for {', '.join(scope['urls'])}" if scope["urls"] else ""
+    warning = "; an application has had it, so replace it" if scope["is_exposed"] else ""
+    return f"{name} ({scope['purpose']} credential{destinations}{warning})"

@@ -64,12 +64,14 @@ class ManifestWriter:
             return BackupManifest(backup=backup)
         configuration = await read_configuration(self.store, app.name)
         revision = None if backup.resource else await self._save_revision(app, backup, repository)
+        credential = find_git_credential(configuration)
         return BackupManifest(
             backup=backup,
             configuration=configuration,
             revision=revision,
             resources={b.resource: await self._describe_resource(b.resource, backup) for b in configuration.bindings},
             secrets=await self._collect_secrets(app, configuration, revision),
+            credential_scope=await self.secrets.get_scope(credential) if credential else None,
         )
 
     async def _save_revision(self, app: App, backup: Backup, repository: ResticRepository) -> RevisionInputs | None:
@@ -128,7 +130,14 @@ class ManifestWriter:
         names = {
             name for name in await self.secrets.names(app_secret_prefix(app.name)) if not is_variable_secret(name)
         }
-        names |= list_secret_references(configuration, revision)
+        for name in list_secret_references(configuration, revision):
+            scope = await self.secrets.get_scope(name)
+            if (
+                not scope
+                or scope.is_exposed
+                or (scope.purpose == "git" and name == find_git_credential(configuration))
+            ):
+                names.add(name)
         own = [
             name for name, owner in (await find_secret_projects(self.store, names)).items() if owner == app.project
         ]
@@ -141,9 +150,18 @@ class ManifestWriter:
 
 def list_secret_references(configuration: AppConfiguration, revision: RevisionInputs | None) -> set[str]:
     """Return the stored names of the secrets that the overrides and the Git source name."""
-    names = {*configuration.overrides.secrets.values(), *(revision.overrides.secrets.values() if revision else ())}
-    credential = configuration.source.credential
-    return names | ({credential_secret_name(credential)} if credential else set())
+    credential = find_git_credential(configuration)
+    return list_mounted_secrets(configuration, revision) | ({credential} if credential else set())
+
+
+def list_mounted_secrets(configuration: AppConfiguration, revision: RevisionInputs | None) -> set[str]:
+    """Return the stored names of the secrets that the overrides name."""
+    return {*configuration.overrides.secrets.values(), *(revision.overrides.secrets.values() if revision else ())}
+
+
+def find_git_credential(configuration: AppConfiguration) -> str | None:
+    """Return the stored name of the Git source's credential, if it has one."""
+    return configuration.source.credential and credential_secret_name(configuration.source.credential)
 
 
 async def read_manifest(repository: ResticRepository, snapshot: str, id: str) -> BackupManifest:

@@ -12,6 +12,7 @@ from iarnet.models.backup import Backup
 from iarnet.models.backup_target import LOCAL_TARGET, BackupTarget
 from iarnet.runtime.ssrf_guard import reject_metadata_addresses, resolve_host_addresses
 from iarnet.secrets.base import SecretStore
+from iarnet.secrets.credentials import read_credential
 from iarnet.store.base import Store
 
 KEY_LENGTH = 43  # 256 bits of letters and digits
@@ -95,10 +96,9 @@ class BackupTargets:
         credentials: dict[str, str] = {}
         if target.kind == "s3":
             await _require_reachable(target)
-            credentials = {
-                "AWS_ACCESS_KEY_ID": await self._secrets.get(target.access_key_secret),
-                "AWS_SECRET_ACCESS_KEY": await self._secrets.get(target.secret_key_secret),
-            }
+            names = {"AWS_ACCESS_KEY_ID": target.access_key_secret, "AWS_SECRET_ACCESS_KEY": target.secret_key_secret}
+            for variable, name in names.items():
+                credentials[variable], _ = await read_credential(self._secrets, name, "backup", target.location)
             # Without them, restic would fall back to the role of the node's machine.
             if not all(credentials.values()):
                 message = f"A credential of the backup target {target.name} is empty."

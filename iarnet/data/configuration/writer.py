@@ -22,6 +22,7 @@ from iarnet.models.resource_binding import BindingOptions, ResourceBinding
 from iarnet.models.service_registry import ServiceConfigUpdate, ServiceId
 from iarnet.models.traffic import HTTP_PROTOCOLS, Route, RouteSpec
 from iarnet.models.webhook import PushTrigger
+from iarnet.planning.inheritance import list_variable_names
 from iarnet.store.base import Store
 
 _ACTIONS: dict[str, Action] = {
@@ -71,7 +72,7 @@ class ConfigurationWriter:
             NotFound: The project lacks a bound resource.
         """
         apps, overrides = self.store.apps, configuration.overrides
-        if configuration.environment and await self._link(configuration.environment):
+        if configuration.environment and await self._link(configuration.environment, overrides.inherited):
             await apps.set_git(self.app, configuration.source)
         else:
             await apps.create(self.app, configuration.source, project=self.project)
@@ -96,12 +97,15 @@ class ConfigurationWriter:
         await self._write_services(configuration)
         await self._write_triggers(configuration)
 
-    async def _link(self, link: EnvironmentLink) -> bool:
+    async def _link(self, link: EnvironmentLink, inherited: Sequence[str]) -> bool:
+        names = list_variable_names(inherited) if link.inherit_variables is None else link.inherit_variables
         if self.app == f"{link.base}-{link.name}":
             with self._optional(f"The link to {link.base}"):
                 await self._require_app(link.base)
                 environments = self.store.environments
-                await environments.create(link.base, link.name, ref=None, inherit_secrets=link.inherit_secrets)
+                await environments.create(
+                    link.base, link.name, ref=None, inherit_variables=names, inherit_secrets=link.inherit_secrets
+                )
                 return True
         return False
 

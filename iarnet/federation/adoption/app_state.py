@@ -23,6 +23,7 @@ from iarnet.models.traffic import Endpoint, Service
 from iarnet.models.tunnels import Participant
 from iarnet.models.volume import VolumeRecord
 from iarnet.secrets.base import SecretStore, app_secret_prefix, credential_secret_name
+from iarnet.secrets.credentials import is_mountable
 from iarnet.store.base import Store
 from iarnet.traffic.published_ports import load_entry_providers
 
@@ -160,7 +161,7 @@ async def _read_secrets(secrets: SecretStore, app: App, revision: Revision) -> d
     for name in sorted({*await secrets.names(app_secret_prefix(app.name)), *list_secret_names(app, revision)}):
         found[name] = None
         with suppress(NotFound, InvalidConfig):
-            if version := await secrets.get_version(name):
+            if (version := await secrets.get_version(name)) and await is_mountable(secrets, name):
                 found[name] = RecordedSecret(value=await secrets.get(name), version=version)
     return found
 

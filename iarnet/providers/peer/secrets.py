@@ -17,7 +17,11 @@ def list_secret_names(spec: InstanceSpec) -> set[str]:
 
 async def read_secrets(spec: InstanceSpec, secrets: SecretReader) -> dict[str, str]:
     """Return the values of a spec's secrets, and of the secret variables in those values. Raises `NotFound`."""
-    values = {name: await secrets.get(name) for name in sorted(list_secret_names(spec))}
+    # Unlike `get`, `resolve` refuses credentials.
+    values = {
+        name: await secrets.resolve(EnvVar(name="SECRET", secret=name)) or ""
+        for name in sorted(list_secret_names(spec))
+    }
     nested = _find_references(spec.app, list(values.values())) - values.keys()
     return values | {name: await secrets.get(name) for name in sorted(nested)}
 

@@ -13,7 +13,15 @@ class EnvironmentRepository(Protocol):
     is deleted, its permanent environments become independent and its previews expire.
     """
 
-    async def create(self, base: str, name: str, *, ref: str | None, inherit_secrets: tuple[str, ...]) -> Environment:
+    async def create(
+        self,
+        base: str,
+        name: str,
+        *,
+        ref: str | None,
+        inherit_secrets: tuple[str, ...],
+        inherit_variables: tuple[str, ...] = (),
+    ) -> Environment:
         """Create a permanent environment, as an application in the project of `base`. `ref` defaults to the base's.
 
         Raises:
@@ -37,7 +45,10 @@ class EnvironmentRepository(Protocol):
         ...
 
     async def set_policy(self, base: str, policy: PreviewPolicy) -> None:
-        """Replace the policy. Raises as `create`, or `InvalidInput` if it inherits from an unrelated application."""
+        """Replace the policy. Changed lists of variables also apply to the existing previews of the same parent.
+
+        Raises as `create`, or `InvalidInput` if it inherits from an unrelated application.
+        """
         ...
 
     async def get_polled_heads(self, base: str) -> dict[str, str] | None:

@@ -21,7 +21,7 @@ PULL_REQUEST = PreviewSource(branch="search", pull_request=12)
 async def shop(store: SqlStore) -> SqlStore:
     await store.apps.create("shop", GIT)
     await store.apps.set_overrides("shop", AppOverrides(values={"*.env.A": "1", "*.env.B": "1"}))
-    await store.environments.create("shop", "staging", ref="develop", inherit_secrets=())
+    await store.environments.create("shop", "staging", ref="develop", inherit_variables=("*",), inherit_secrets=())
     return store
 
 
@@ -30,7 +30,7 @@ async def read_values(store: SqlStore, app: str) -> dict[str, str]:
 
 
 async def test_changes_reach_the_environments_that_inherit_them(shop: SqlStore) -> None:
-    await shop.environments.set_policy("shop", PreviewPolicy(inherit_from="shop-staging"))
+    await shop.environments.set_policy("shop", PreviewPolicy(inherit_from="shop-staging", inherit_variables=("*",)))
     await shop.environments.save_preview("shop", PULL_REQUEST, HEAD)
     await shop.apps.set_overrides("shop-staging", AppOverrides(values={"*.env.B": "1"}))
 
@@ -38,6 +38,14 @@ async def test_changes_reach_the_environments_that_inherit_them(shop: SqlStore) 
     for app in ("shop-staging", "shop-pr-12"):
         assert await read_values(shop, app) == {"*.env.B": "1", "*.env.C": "2"}
     assert [(await shop.apps.get(app)).git.ref for app in ("shop-staging", "shop-pr-12")] == ["develop", "search"]
+
+
+async def test_marks_apply_to_the_existing_previews_of_the_same_parent(shop: SqlStore) -> None:
+    await shop.environments.save_preview("shop", PULL_REQUEST, HEAD)
+    await shop.environments.set_policy("shop", PreviewPolicy(inherit_from="shop-staging", inherit_secrets=("*",)))
+    assert await read_values(shop, "shop-pr-12") == {}
+    await shop.environments.set_policy("shop", PreviewPolicy(inherit_variables=("A",)))
+    assert await read_values(shop, "shop-pr-12") == {"*.env.A": "1"}
 
 
 async def test_an_environment_never_takes_over_an_application_or_its_data(shop: SqlStore) -> None:

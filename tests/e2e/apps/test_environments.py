@@ -122,7 +122,8 @@ def test_a_promotion_releases_the_same_image_with_the_targets_settings(
     run_shell(running, app, "echo order > /data/orders", "db")
     commit_page(source, "develop", "two")
 
-    running.ok("environments", "create", app, "staging", "--ref", "develop", "--inherit-secret", "DSN")
+    inherited = ("--inherit-variable", "*", "--inherit-secret", "DSN")
+    running.ok("environments", "create", app, "staging", "--ref", "develop", *inherited)
     assert "never been deployed" in running.cli("promote", staging).err
     running.ok("deploy", staging, "--env", "STAGE=staging")
     show = 'echo "$(cat /pages/index.html) $TITLE $STAGE $DSN ${PAYMENT_KEY-unset}"'

@@ -257,6 +257,7 @@ def test_schedule_backs_up_to_s3_and_applies_its_retention(
         add = ("backups", "targets", "add", "offsite", f"{url}/backups/memo", "--access-key", "s3/access")
         assert "denies access" in running.cli(*add, "--secret-key", "s3/wrong").err
         running.ok(*add, "--secret-key", "s3/secret")
+        assert "is a credential" in running.cli("run", "--secret", "S=s3/secret", "busybox:stable", "env").err
         keep = ("--keep-last", "1", "--keep-daily", "0", "--keep-weekly", "0")
         schedule = running.ok("--json", "backups", "schedule", "memo", "--every", "744", "--target", "offsite", *keep)
         trigger = ("schedule", "trigger", "--schedule-id", "backup-schedule.memo")

@@ -27,6 +27,7 @@ from cryptography.x509.oid import NameOID
 
 from iarnet.errors import (
     AccessDenied,
+    Forbidden,
     InvalidInput,
     InvalidUrl,
     NotFound,
@@ -35,13 +36,19 @@ from iarnet.errors import (
     SourceError,
     SourceTooLarge,
 )
+from iarnet.models.credential import CredentialScope
 from iarnet.models.source import GitSource, SourceSnapshot
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
+from iarnet.sources.base import CredentialLimit
 from iarnet.sources.git import GitFetchLimits, GitSourceStore
 from iarnet.sources.git_env import GitExecutableConfig
 from iarnet.sources.remote import GitRemoteConnector, GitUrlPolicy
 
 TOKEN = "ghp_verysecret1234567890"
+
+
+def git_scope(*urls: str) -> CredentialScope:
+    return CredentialScope(purpose="git", urls=urls)
 
 
 class Repo:
@@ -641,8 +648,8 @@ async def test_deepens_ref_if_server_refuses_fetch_by_sha(
 async def test_token_authenticates_and_never_leaks(tmp_path: Path, git_server: GitHttpServer, repo: Repo) -> None:
     git_server.password = TOKEN
     secrets = EncryptedSecretStore.open(MemoryCiphertextStore(), tmp_path / "key")
-    await secrets.put("credentials/hub", TOKEN)
-    await secrets.put("credentials/wrong", "ghp_wrong123")
+    await secrets.put("credentials/hub", TOKEN, git_scope(git_server.url))
+    await secrets.put("credentials/wrong", "ghp_wrong123", git_scope(git_server.url))
     await secrets.put("shop/db/password", TOKEN)
     sources = permissive_store(tmp_path, secrets=secrets)
     url = f"{git_server.url}/repo/.git"
@@ -668,7 +675,7 @@ async def test_refs_are_listed_under_the_rules_of_an_import(
     repo.git("tag", "-a", "-m", "release", "v1")
     git_server.password = TOKEN
     secrets = EncryptedSecretStore.open(MemoryCiphertextStore(), tmp_path / "key")
-    await secrets.put("credentials/hub", TOKEN)
+    await secrets.put("credentials/hub", TOKEN, git_scope(git_server.url))
     sources, url = permissive_store(tmp_path, secrets=secrets), f"{git_server.url}/repo/.git"
     refs = await sources.list_refs(GitSource(url=url, credential="hub"))
     assert (refs.default_branch, refs.branches, refs.tags) == ("trunk", ("feature/cart", "trunk"), ("v1",))
@@ -692,7 +699,7 @@ async def test_token_is_not_sent_to_redirect_target(
 ) -> None:
     git_server.redirect = f"{other_server.url}/repo"
     secrets = EncryptedSecretStore.open(MemoryCiphertextStore(), tmp_path / "key")
-    await secrets.put("credentials/hub", TOKEN)
+    await secrets.put("credentials/hub", TOKEN, git_scope(git_server.url))
     await import_commit(permissive_store(tmp_path, secrets=secrets), f"{git_server.url}/old/.git", credential="hub")
     assert {auth for _, auth in git_server.requests} != {None}
     assert {auth for _, auth in other_server.requests} == {None}
@@ -773,13 +780,49 @@ async def test_a_token_goes_to_submodules_of_the_same_origin_only(
         repo.git("config", "-f", ".gitmodules", f"submodule.{name}.url", f"{host.url}/{name}/.git")
     repo.commit()
     secrets = EncryptedSecretStore.open(MemoryCiphertextStore(), tmp_path / "key")
-    await secrets.put("credentials/hub", TOKEN)
+    await secrets.put("credentials/hub", TOKEN, git_scope(git_server.url))
     sources = permissive_store(tmp_path, secrets=secrets)
     _, hash = await import_commit(sources, f"{git_server.url}/repo/.git", credential="hub")
     tree = await sources.tree("shop", hash)
     assert (tree.read("near/near.txt"), tree.read("far/far.txt")) == (b"near", b"far")
     tree.close()
     assert {auth for _, auth in other_server.requests} == {None}
+
+
+async def test_token_reaches_no_other_repository_of_its_server(tmp_path: Path, git_server: GitHttpServer) -> None:
+    git_server.password, git_server.redirect = TOKEN, "/repo"
+    secrets = EncryptedSecretStore(MemoryCiphertextStore(), bytes(32))
+    await secrets.put("credentials/hub", TOKEN, git_scope(f"{git_server.url}/old"))
+    sources = permissive_store(tmp_path, secrets=secrets)
+    for path, error in (("repo", Forbidden), ("old/../repo", Forbidden), ("old", AccessDenied)):
+        with pytest.raises(error):
+            await import_commit(sources, f"{git_server.url}/{path}/.git", credential="hub")
+    assert {auth for path, auth in git_server.requests if "repo" in path} == {None}
+
+
+async def test_limited_fetch_uses_the_token_only_for_trusted_submodules(
+    tmp_path: Path, git_server: GitHttpServer, repo: Repo
+) -> None:
+    """Case preview-gets-credentials."""
+    git_server.password, commits, limits = TOKEN, [], dict[str, CredentialLimit]()
+    for name in ("library", "payroll"):
+        (other := Repo(tmp_path / name)).put("file", name)
+        other.commit()
+        repo.git("submodule", "--quiet", "add", f"../{name}", name)
+        commits.append(repo.commit())
+
+    async def find_limit(app: str) -> CredentialLimit | None:
+        return limits.get(app)
+
+    secrets = EncryptedSecretStore(MemoryCiphertextStore(), bytes(32))
+    await secrets.put("credentials/hub", TOKEN, git_scope(git_server.url))
+    sources = permissive_store(tmp_path, secrets=secrets, find_limit=find_limit)
+    git = GitSource(url=f"{git_server.url}/repo", credential="hub")
+    limits["preview"] = CredentialLimit(trusted=await sources.fetch("shop", git, commits[0]))
+    await sources.fetch("preview", git, commits[0])
+    with pytest.raises(AccessDenied, match="Submodule payroll"):
+        await sources.fetch("preview", git, commits[1])
+    assert {auth for path, auth in git_server.requests if "payroll" in path} == {None}
 
 
 def add_submodule(parent: Repo, url: str, commit: str) -> None:

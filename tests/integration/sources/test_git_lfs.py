@@ -23,7 +23,7 @@ from iarnet.models.source import GitSource
 from iarnet.runtime.ssrf_guard import HostAllowlist
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from iarnet.sources.git import GitFetchLimits, GitSourceStore
-from tests.integration.sources.test_git import Repo, create_tls_context, import_commit, permissive_store
+from tests.integration.sources.test_git import Repo, create_tls_context, git_scope, import_commit, permissive_store
 from tests.support.providers.sshd import Sshd, make_key
 
 CONTENT = bytes(2048)
@@ -126,9 +126,9 @@ def add_local_content(repo: Repo) -> None:
     repo.put(f".git/lfs/objects/{OID[:2]}/{OID[2:4]}/{OID}", CONTENT)
 
 
-async def create_store(tmp_path: Path, credential: str = TOKEN, **options: object) -> GitSourceStore:
+async def create_store(tmp_path: Path, credential: str = TOKEN, url: str = "", **options: object) -> GitSourceStore:
     secrets = EncryptedSecretStore.open(MemoryCiphertextStore(), tmp_path / "key")
-    await secrets.put("credentials/git", credential)
+    await secrets.put("credentials/git", credential, git_scope(url))
     return permissive_store(tmp_path, secrets=secrets, allow_file=True, **options)
 
 
@@ -142,7 +142,7 @@ async def read_archived(sources: GitSourceStore, tree: str, name: str = "img/pho
 
 async def test_content_replaces_the_pointer_in_archives_and_trees(tmp_path: Path, repo: Repo, server: Server) -> None:
     """Case git-lfs."""
-    sources, server.required = await create_store(tmp_path), BASIC
+    sources, server.required = await create_store(tmp_path, url=server.origin), BASIC
     _, tree = await import_commit(sources, f"{server.origin}/site", credential="git")
     assert await read_archived(sources, tree) == CONTENT
     opened = await sources.tree("shop", tree)
@@ -199,7 +199,7 @@ async def test_size_limit_applies_before_any_download(tmp_path: Path, repo: Repo
 async def test_credential_reaches_no_other_origin(tmp_path: Path, repo: Repo, server: Server) -> None:
     with run_server(tmp_path) as other:
         server.required, server.redirect = BASIC, f"{other.origin}/content"
-        sources = await create_store(tmp_path)
+        sources = await create_store(tmp_path, url=server.origin)
         await import_commit(sources, f"{server.origin}/site", credential="git")
         assert other.requests == [("/content", None)]
 
@@ -244,8 +244,8 @@ async def test_ssh_server_grants_access(tmp_path: Path, repo: Repo, tls_server: 
     program.chmod(0o755)
     with Sshd(tmp_path / "sshd") as sshd:
         sshd.allow(make_key(tmp_path / "deploy"), programs=program.parent)
-        sources = await create_store(tmp_path, (tmp_path / "deploy").read_text(), ca_bundle=tmp_path / "ca.pem")
         url = f"ssh://{getpass.getuser()}@127.0.0.1:{sshd.port}{repo.path}"
+        sources = await create_store(tmp_path, (tmp_path / "deploy").read_text(), url, ca_bundle=tmp_path / "ca.pem")
         _, tree = await import_commit(sources, url, credential="git")
         assert shlex.split(sshd.commands()[-1]) == ["git-lfs-authenticate", str(repo.path), "download"]
     assert server.requests[0] == ("/info/lfs/objects/batch", "RemoteAuth granted")
@@ -273,3 +273,13 @@ async def test_exported_commit_needs_no_server(tmp_path: Path, repo: Repo) -> No
     assert await read_archived(new, source.tree, "vendor/lib.py") == b"lib"
     await new.export_commit(source, again := io.BytesIO())
     assert again.getvalue() == archive.getvalue()
+
+
+@pytest.mark.parametrize("path", ["payroll.git", "site/../payroll.git", "site/%2e%2e/payroll.git"])
+async def test_credential_reaches_no_other_repository(tmp_path: Path, repo: Repo, server: Server, path: str) -> None:
+    sources, server.required = await create_store(tmp_path, url=f"{server.origin}/site"), BASIC
+    repo.put(".lfsconfig", f"[lfs]\nurl = {server.origin}/{path}/info/lfs\n")
+    repo.commit()
+    with pytest.raises(AccessDenied):
+        await import_commit(sources, f"{server.origin}/site", credential="git")
+    assert [header for sent, header in server.requests if "payroll" in sent] == [None]

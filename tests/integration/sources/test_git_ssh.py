@@ -12,6 +12,7 @@ from iarnet.errors import AccessDenied, InvalidUrl, RepositoryNotFound
 from iarnet.models.source import GitSource
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from iarnet.sources.git import GitSourceStore
+from tests.integration.sources.test_git import git_scope
 from tests.support.providers.sshd import Sshd, make_key
 
 
@@ -42,15 +43,15 @@ def url(server: Sshd, path: Path | str) -> str:
     return f"ssh://{getpass.getuser()}@127.0.0.1:{server.port}{path}"
 
 
-async def sources_with(tmp_path: Path, **credentials: str) -> GitSourceStore:
+async def sources_with(tmp_path: Path, server: Sshd, **credentials: str) -> GitSourceStore:
     secrets = EncryptedSecretStore.open(MemoryCiphertextStore(), tmp_path / "key")
     for name, value in credentials.items():
-        await secrets.put(f"credentials/{name}", value)
+        await secrets.put(f"credentials/{name}", value, git_scope(url(server, "")))
     return GitSourceStore(tmp_path / "with space" / "sources", allow_private_hosts=True, secrets=secrets)
 
 
 async def test_fetches_with_deploy_key(tmp_path: Path, repository: Path, server: Sshd, key: str) -> None:
-    sources = await sources_with(tmp_path, deploy=key.strip().replace("\n", "\r\n"))
+    sources = await sources_with(tmp_path, server, deploy=key.strip().replace("\n", "\r\n"))
     with pytest.raises(InvalidUrl):
         await sources.resolve(GitSource(url=url(server, repository), credential="deploy"))
     git = GitSource(url=url(server, str(repository).replace(" ", "%20")), credential="deploy")
@@ -66,7 +67,7 @@ async def test_fetches_with_deploy_key(tmp_path: Path, repository: Path, server:
 
 async def test_wrong_or_missing_key_is_denied(tmp_path: Path, server: Sshd, key: str) -> None:
     make_key(tmp_path / "wrong")
-    sources = await sources_with(tmp_path, wrong=(tmp_path / "wrong").read_text(), token="ghp_token123")
+    sources = await sources_with(tmp_path, server, wrong=(tmp_path / "wrong").read_text(), token="ghp_token123")
     for credential in ("wrong", "token", None):
         with pytest.raises(AccessDenied) as error:
             await sources.resolve(GitSource(url=url(server, "/x"), credential=credential))
@@ -77,13 +78,13 @@ async def test_wrong_or_missing_key_is_denied(tmp_path: Path, server: Sshd, key:
 
 
 async def test_reports_missing_repository(tmp_path: Path, server: Sshd, key: str) -> None:
-    sources = await sources_with(tmp_path, deploy=key)
+    sources = await sources_with(tmp_path, server, deploy=key)
     with pytest.raises(RepositoryNotFound):
         await sources.resolve(GitSource(url=url(server, "/nothing"), credential="deploy"))
 
 
 async def test_rejects_changed_host_key(tmp_path: Path, repository: Path, server: Sshd, key: str) -> None:
-    sources = await sources_with(tmp_path, deploy=key)
+    sources = await sources_with(tmp_path, server, deploy=key)
     git = GitSource(url=url(server, str(repository).replace(" ", "%20")), credential="deploy")
     await sources.resolve(git)
     commands_before = server.commands()

@@ -8,7 +8,12 @@ CONFIGURATION = AppConfiguration.model_validate(
         "description": "Sells things.",
         "source": {"url": "https://git.example.org/shop.git", "ref": "main", "credential": "credentials/git"},
         "overrides": {"values": {"web.replicas": "2"}, "secrets": {"web.env.KEY": "payments/key"}},
-        "environment": {"base": "base", "name": "staging", "inherit_secrets": ["KEY"]},
+        "environment": {
+            "base": "base",
+            "name": "staging",
+            "inherit_variables": ["TITLE"],
+            "inherit_secrets": ["KEY"],
+        },
         "bindings": [{"resource": "main", "prefix": "MAIN_"}],
         "domains": [{"host": "shop.example.org", "component": "web", "port": 80, "certificate": "acme"}],
         "routes": {"beta": {"component": "web", "port": 80, "path": "/beta", "to": [{"component": "web"}]}},

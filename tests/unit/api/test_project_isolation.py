@@ -148,9 +148,9 @@ async def test_projects_use_the_same_secret_name(member: Member, shop: ApiContex
         (await member(project).put("/secrets/key", json={"value": f"value of {project}"})).raise_for_status()
         task = await shop.store.tasks.get(await submit(member(project), secrets={"KEY": "key"}))
         assert await shop.secrets.get(list_task_secrets(task)["KEY"]) == f"value of {project}"
-        assert (await member(project).get("/secrets")).json() == {"names": ["key"]}
+        assert (await member(project).get("/secrets")).json() == {"names": ["key"], "credentials": {}}
     blue = member("blue")
-    assert (await blue.get("/secrets")).json() == {"names": []}
+    assert (await blue.get("/secrets")).json() == {"names": [], "credentials": {}}
     assert (await blue.delete("/secrets/key")).status_code == 404
     assert (await blue.post("/tasks", json={"tasks": [TASK | {"secrets": {"KEY": "key"}}]})).status_code == 404
     binding = {"secrets": {"web.env.KEY": "key"}}
@@ -174,7 +174,7 @@ async def test_default_project_cannot_reach_other_secrets(member: Member, shop: 
     registration = ProviderRegistration(id="far", name="Far", type="kubernetes", secrets={"token": "cluster-token"})
     await shop.store.providers.register(registration)
     client = member("default")
-    assert (await client.get("/secrets")).json() == {"names": ["apps/shop/db/password"]}
+    assert (await client.get("/secrets")).json() == {"names": ["apps/shop/db/password"], "credentials": {}}
     own = await client.patch("/apps/shop/settings", json={"secrets": {"web.env.A": "apps/shop/db/password"}})
     assert own.status_code == 200
     binding = {"secrets": {"web.env.A": name}}
@@ -193,7 +193,9 @@ async def test_default_project_cannot_reach_other_secrets(member: Member, shop: 
 
 async def test_git_credentials_belong_to_a_project(member: Member, shop: ApiContext) -> None:
     await shop.secrets.put("credentials/provider-far/token", "the node's")
-    (await member("red").put("/secrets/credentials/github", json={"value": "token"})).raise_for_status()
+    (
+        await member("red").put("/secrets/credentials/github", json={"value": "token", "urls": [GIT.url]})
+    ).raise_for_status()
     for project, credential, status in (
         ("red", "github", 200),
         ("blue", "github", 404),

@@ -192,7 +192,7 @@ async def test_binding_does_not_redirect_an_administrator(api_context: ApiContex
     binding = f"/api/v1/projects/{OWN}/role-bindings/user/root"
     (await client.put(binding, json={"role": "viewer"}, headers=lead)).raise_for_status()
     (await client.put("/api/v1/secrets/key", json={"value": "sesame"}, headers=root)).raise_for_status()
-    assert (await client.get("/api/v1/secrets", headers=lead)).json() == {"names": []}
+    assert (await client.get("/api/v1/secrets", headers=lead)).json() == {"names": [], "credentials": {}}
     assert await api_context.secrets.get("key") == "sesame"
 
 

@@ -353,7 +353,7 @@ async def test_secrets_are_write_only(client: httpx.AsyncClient, shop: ApiContex
     assert (await client.put(f"{V1}/secrets/credentials/git", json={"value": "abc-value"})).status_code == 200
     assert (await client.put(f"{V1}/secrets/credentials%2Fgithub", json={"value": "def-value"})).status_code == 200
     listed = await client.get(f"{V1}/secrets")
-    assert listed.json() == {"names": ["credentials/git", "credentials/github"]}
+    assert listed.json()["names"] == ["credentials/git", "credentials/github"]
     assert "value" not in listed.text
     assert await shop.secrets.get("credentials/git") == "abc-value"
     assert (await client.get(f"{V1}/secrets/credentials/git")).status_code == 405

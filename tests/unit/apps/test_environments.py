@@ -18,12 +18,12 @@ from iarnet.models.environment import Environment, Preview, PreviewSource, deriv
 from iarnet.models.image_pin import ImagePin
 from iarnet.models.workflow_io import ChangeRequest
 from iarnet.planning.desired_state import build_instance_specs, published_ports
-from iarnet.planning.inheritance import inherit_overrides, remove_unmatched_overrides
+from iarnet.planning.inheritance import inherit_overrides, list_withheld_variables, remove_unmatched_overrides
 from iarnet.planning.override_merge import merge_overrides, with_pending_overrides
 from iarnet.planning.retry_request import build_retry_request
 
 NOW = datetime(2026, 1, 1, tzinfo=UTC)
-STAGING = Environment(app="shop-staging", base="shop", name="staging", parent="shop")
+STAGING = Environment(app="shop-staging", base="shop", name="staging", parent="shop", inherit_variables=("TITLE",))
 BRANCHES = st.text("aA1-/._é", min_size=1, max_size=60)
 SECRET_ID = "0" * 24
 PRODUCTION = AppOverrides(
@@ -53,6 +53,16 @@ def build_server(name: str, kind: str, **port: Any) -> Component:
 def test_credentials_size_and_privileges_are_not_inherited_by_default() -> None:
     inherited = inherit_overrides(AppOverrides(), PRODUCTION, STAGING)
     assert (inherited.values, inherited.secrets) == ({"*.env.TITLE": "Shop", "web.health.path": "/up"}, {})
+
+
+def test_only_marked_variables_are_inherited_and_the_others_are_named() -> None:
+    """Case preview-inherits-jdbc-password."""
+    kept = {"*.env.COMPOSE_FILE": "a.yaml", "web.build.args.TITLE": "Shop"}
+    unmarked = dict.fromkeys(("*.env.X_JDBC", "web.build.args.DB", "web.file.db"), "jdbc:mysql://h/d?password=s3cret")
+    parent = AppOverrides(values=kept | unmarked, secrets={"web.env.TITLE": "shop/title"})
+    inherited = inherit_overrides(AppOverrides(), parent, STAGING)
+    assert (inherited.values, inherited.secrets) == (kept, {})
+    assert list_withheld_variables(inherited, parent) == ("DB", "TITLE", "X_JDBC", "db")
 
 
 def test_named_secrets_are_inherited_under_the_environments_own_name() -> None:

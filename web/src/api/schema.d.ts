@@ -2237,7 +2237,7 @@ export interface paths {
          * @description Open the restic repository at a location, or create one, and store the target if that works.
          *
          *     The backups in it are then listed. A directory, an HTTP URL and a private address also need the permission
-         *     `node.store_backups`.
+         *     `node.store_backups`. The named secrets become credentials, which no workload can use.
          */
         post: operations["addBackupTarget"];
         delete?: never;
@@ -2878,7 +2878,7 @@ export interface paths {
         get: operations["getPreviewPolicy"];
         /**
          * Set the policy for previews
-         * @description Replace the policy. Existing previews keep their domain, their databases and what they inherit.
+         * @description Replace the policy. Existing previews keep their domain, their databases and their parent.
          *
          *     Databases need the permissions `resource.create` and `resource.bind`, and from a backup also `backup.restore`.
          */
@@ -3299,6 +3299,9 @@ export interface paths {
         /**
          * Store a secret
          * @description Create or overwrite a secret, and list the applications that need a deployment to get the new value.
+         *
+         *     A name below `credentials/` is a credential, which no workload can use. Replacing or deleting one needs
+         *     `credential.manage`, or `backup.manage_targets` for the keys of a backup target.
          */
         put: operations["putSecret"];
         post?: never;
@@ -8336,7 +8339,7 @@ export interface components {
              */
             groups: string[];
             /** Actions */
-            actions: ("account.manage" | "account.read" | "alert.manage" | "alert.read" | "alert.silence" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.discard" | "app.exec" | "app.move" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "backup.create" | "backup.manage" | "backup.manage_targets" | "backup.read" | "backup.restore" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.add_wildcard_domains" | "node.attach_resources" | "node.back_up" | "node.impersonate" | "node.manage_secrets" | "node.notify_private" | "node.prune" | "node.read" | "node.read_files" | "node.read_logs" | "node.store_backups" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "resource.bind" | "resource.configure" | "resource.create" | "resource.delete" | "resource.read" | "resource.rotate" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "service.call" | "service.expose" | "service.read" | "service.register" | "service.register_private" | "service.renew" | "service_config.read" | "service_config.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "temporal.access" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
+            actions: ("account.manage" | "account.read" | "alert.manage" | "alert.read" | "alert.silence" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.discard" | "app.exec" | "app.move" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "backup.create" | "backup.manage" | "backup.manage_targets" | "backup.read" | "backup.restore" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "credential.manage" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.add_wildcard_domains" | "node.attach_resources" | "node.back_up" | "node.impersonate" | "node.manage_secrets" | "node.notify_private" | "node.prune" | "node.read" | "node.read_files" | "node.read_logs" | "node.store_backups" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "resource.bind" | "resource.configure" | "resource.create" | "resource.delete" | "resource.read" | "resource.rotate" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "service.call" | "service.expose" | "service.read" | "service.register" | "service.register_private" | "service.renew" | "service_config.read" | "service_config.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "temporal.access" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
             /**
              * Projects
              * @example {
@@ -8346,7 +8349,7 @@ export interface components {
              *     }
              */
             projects: {
-                [key: string]: ("account.manage" | "account.read" | "alert.manage" | "alert.read" | "alert.silence" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.discard" | "app.exec" | "app.move" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "backup.create" | "backup.manage" | "backup.manage_targets" | "backup.read" | "backup.restore" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.add_wildcard_domains" | "node.attach_resources" | "node.back_up" | "node.impersonate" | "node.manage_secrets" | "node.notify_private" | "node.prune" | "node.read" | "node.read_files" | "node.read_logs" | "node.store_backups" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "resource.bind" | "resource.configure" | "resource.create" | "resource.delete" | "resource.read" | "resource.rotate" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "service.call" | "service.expose" | "service.read" | "service.register" | "service.register_private" | "service.renew" | "service_config.read" | "service_config.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "temporal.access" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
+                [key: string]: ("account.manage" | "account.read" | "alert.manage" | "alert.read" | "alert.silence" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.discard" | "app.exec" | "app.move" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "backup.create" | "backup.manage" | "backup.manage_targets" | "backup.read" | "backup.restore" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "credential.manage" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.add_wildcard_domains" | "node.attach_resources" | "node.back_up" | "node.impersonate" | "node.manage_secrets" | "node.notify_private" | "node.prune" | "node.read" | "node.read_files" | "node.read_logs" | "node.store_backups" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "resource.bind" | "resource.configure" | "resource.create" | "resource.delete" | "resource.read" | "resource.rotate" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "service.call" | "service.expose" | "service.read" | "service.register" | "service.register_private" | "service.renew" | "service_config.read" | "service_config.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "temporal.access" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
             };
             /** Expires At */
             expires_at: string | null;
@@ -10877,6 +10880,15 @@ export interface components {
              */
             ref?: string | null;
             /**
+             * Inherit Variables
+             * @description Plain variables to inherit, by name or pattern.
+             * @default []
+             * @example [
+             *       "LOG_LEVEL"
+             *     ]
+             */
+            inherit_variables?: string[];
+            /**
              * Inherit Secrets
              * @description Secret variables and files to inherit, by name or pattern.
              * @default []
@@ -11198,6 +11210,40 @@ export interface components {
              * @example 2026-12-24T18:00:00Z
              */
             expires_at: string;
+        };
+        /**
+         * CredentialScope
+         * @description The purpose and the destinations of a credential.
+         *
+         *     Attributes:
+         *         urls: The URL prefixes that it may be sent to.
+         *         chosen_by: Who chose `urls`, if that user may not manage credentials. A new value does not inherit them.
+         *         is_exposed: An application had this value before credentials had scopes, and keeps it.
+         */
+        CredentialScope: {
+            /**
+             * Purpose
+             * @enum {string}
+             */
+            purpose: "unassigned" | "git" | "backup" | "backup-key" | "node";
+            /**
+             * Urls
+             * @default []
+             * @example [
+             *       "https://github.com/acme"
+             *     ]
+             */
+            urls: string[];
+            /**
+             * Chosen By
+             * @default
+             */
+            chosen_by: string;
+            /**
+             * Is Exposed
+             * @default false
+             */
+            is_exposed: boolean;
         };
         /**
          * DeclaredResources
@@ -12606,7 +12652,7 @@ export interface components {
          * @description An environment and the state of its application `app`.
          *
          *     `promotion` names the revision whose images it runs. `urls` are those of its domains. `pull_request` and
-         *     `expires_at` are set only for a preview.
+         *     `expires_at` are set only for a preview. `withheld_variables` are those of `inherits_from` that it lacks.
          */
         EnvironmentView: {
             /**
@@ -12645,12 +12691,26 @@ export interface components {
             /** Inherits From */
             inherits_from: string | null;
             /**
+             * Inherit Variables
+             * @example [
+             *       "LOG_LEVEL"
+             *     ]
+             */
+            inherit_variables: string[];
+            /**
              * Inherit Secrets
              * @example [
              *       "SENTRY_DSN"
              *     ]
              */
             inherit_secrets: string[];
+            /**
+             * Withheld Variables
+             * @example [
+             *       "DATABASE_URL"
+             *     ]
+             */
+            withheld_variables: string[];
             /**
              * Urls
              * @example [
@@ -16321,7 +16381,9 @@ export interface components {
          *         ttl_s: Seconds from the last push until a preview is deleted with its data.
          *         limit: The most previews that exist at a time.
          *         inherit_from: The environment whose settings a preview inherits. Null selects the base application.
-         *         inherit_secrets: The names of the secret variables and files that it inherits too.
+         *         inherit_variables: The names of the plain variables, files and build arguments that it inherits.
+         *         inherit_secrets: The names of those that it inherits even if they are secret.
+         *         repositories: Where it may use the Git credential, besides the repositories of the base application.
          *         databases: What it gets in place of each resource that is bound to that environment: nothing, an empty
          *             resource of its own, or one with the data of the latest backup.
          */
@@ -16368,6 +16430,14 @@ export interface components {
              */
             inherit_from: string | null;
             /**
+             * Inherit Variables
+             * @default []
+             * @example [
+             *       "LOG_LEVEL"
+             *     ]
+             */
+            inherit_variables: string[];
+            /**
              * Inherit Secrets
              * @default []
              * @example [
@@ -16375,6 +16445,14 @@ export interface components {
              *     ]
              */
             inherit_secrets: string[];
+            /**
+             * Repositories
+             * @default []
+             * @example [
+             *       "https://github.com/acme"
+             *     ]
+             */
+            repositories: string[];
             /**
              * Databases
              * @default none
@@ -19137,7 +19215,7 @@ export interface components {
             /** Roles */
             roles: components["schemas"]["RoleView"][];
             /** Member Actions */
-            member_actions: ("account.manage" | "account.read" | "alert.manage" | "alert.read" | "alert.silence" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.discard" | "app.exec" | "app.move" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "backup.create" | "backup.manage" | "backup.manage_targets" | "backup.read" | "backup.restore" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.add_wildcard_domains" | "node.attach_resources" | "node.back_up" | "node.impersonate" | "node.manage_secrets" | "node.notify_private" | "node.prune" | "node.read" | "node.read_files" | "node.read_logs" | "node.store_backups" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "resource.bind" | "resource.configure" | "resource.create" | "resource.delete" | "resource.read" | "resource.rotate" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "service.call" | "service.expose" | "service.read" | "service.register" | "service.register_private" | "service.renew" | "service_config.read" | "service_config.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "temporal.access" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
+            member_actions: ("account.manage" | "account.read" | "alert.manage" | "alert.read" | "alert.silence" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.discard" | "app.exec" | "app.move" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "backup.create" | "backup.manage" | "backup.manage_targets" | "backup.read" | "backup.restore" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "credential.manage" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.add_wildcard_domains" | "node.attach_resources" | "node.back_up" | "node.impersonate" | "node.manage_secrets" | "node.notify_private" | "node.prune" | "node.read" | "node.read_files" | "node.read_logs" | "node.store_backups" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "resource.bind" | "resource.configure" | "resource.create" | "resource.delete" | "resource.read" | "resource.rotate" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "service.call" | "service.expose" | "service.read" | "service.register" | "service.register_private" | "service.renew" | "service_config.read" | "service_config.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "temporal.access" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
             /** Permissions */
             permissions: components["schemas"]["PermissionView"][];
         };
@@ -19159,9 +19237,9 @@ export interface components {
              *       "logs.read"
              *     ]
              */
-            project_actions: ("account.manage" | "account.read" | "alert.manage" | "alert.read" | "alert.silence" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.discard" | "app.exec" | "app.move" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "backup.create" | "backup.manage" | "backup.manage_targets" | "backup.read" | "backup.restore" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.add_wildcard_domains" | "node.attach_resources" | "node.back_up" | "node.impersonate" | "node.manage_secrets" | "node.notify_private" | "node.prune" | "node.read" | "node.read_files" | "node.read_logs" | "node.store_backups" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "resource.bind" | "resource.configure" | "resource.create" | "resource.delete" | "resource.read" | "resource.rotate" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "service.call" | "service.expose" | "service.read" | "service.register" | "service.register_private" | "service.renew" | "service_config.read" | "service_config.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "temporal.access" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
+            project_actions: ("account.manage" | "account.read" | "alert.manage" | "alert.read" | "alert.silence" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.discard" | "app.exec" | "app.move" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "backup.create" | "backup.manage" | "backup.manage_targets" | "backup.read" | "backup.restore" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "credential.manage" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.add_wildcard_domains" | "node.attach_resources" | "node.back_up" | "node.impersonate" | "node.manage_secrets" | "node.notify_private" | "node.prune" | "node.read" | "node.read_files" | "node.read_logs" | "node.store_backups" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "resource.bind" | "resource.configure" | "resource.create" | "resource.delete" | "resource.read" | "resource.rotate" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "service.call" | "service.expose" | "service.read" | "service.register" | "service.register_private" | "service.renew" | "service_config.read" | "service_config.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "temporal.access" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
             /** All Projects Actions */
-            all_projects_actions: ("account.manage" | "account.read" | "alert.manage" | "alert.read" | "alert.silence" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.discard" | "app.exec" | "app.move" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "backup.create" | "backup.manage" | "backup.manage_targets" | "backup.read" | "backup.restore" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.add_wildcard_domains" | "node.attach_resources" | "node.back_up" | "node.impersonate" | "node.manage_secrets" | "node.notify_private" | "node.prune" | "node.read" | "node.read_files" | "node.read_logs" | "node.store_backups" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "resource.bind" | "resource.configure" | "resource.create" | "resource.delete" | "resource.read" | "resource.rotate" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "service.call" | "service.expose" | "service.read" | "service.register" | "service.register_private" | "service.renew" | "service_config.read" | "service_config.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "temporal.access" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
+            all_projects_actions: ("account.manage" | "account.read" | "alert.manage" | "alert.read" | "alert.silence" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.discard" | "app.exec" | "app.move" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "backup.create" | "backup.manage" | "backup.manage_targets" | "backup.read" | "backup.restore" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "credential.manage" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.add_wildcard_domains" | "node.attach_resources" | "node.back_up" | "node.impersonate" | "node.manage_secrets" | "node.notify_private" | "node.prune" | "node.read" | "node.read_files" | "node.read_logs" | "node.store_backups" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "resource.bind" | "resource.configure" | "resource.create" | "resource.delete" | "resource.read" | "resource.rotate" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "service.call" | "service.expose" | "service.read" | "service.register" | "service.register_private" | "service.renew" | "service_config.read" | "service_config.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "temporal.access" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
         };
         /**
          * RollbackBody
@@ -19974,7 +20052,7 @@ export interface components {
         };
         /**
          * SecretBody
-         * @description Value of a secret.
+         * @description Value of a secret. `urls` are the destinations of a Git credential, and by default remain as they are.
          */
         SecretBody: {
             /**
@@ -19982,10 +20060,18 @@ export interface components {
              * @example correct-horse
              */
             value: string;
+            /**
+             * Urls
+             * @default []
+             * @example [
+             *       "https://github.com/acme"
+             *     ]
+             */
+            urls?: string[];
         };
         /**
          * SecretNames
-         * @description List of secret names.
+         * @description List of secret names, and the scope of each that is a credential.
          */
         SecretNames: {
             /**
@@ -19995,6 +20081,10 @@ export interface components {
              *     ]
              */
             names: string[];
+            /** Credentials */
+            credentials: {
+                [key: string]: components["schemas"]["CredentialScope"];
+            };
         };
         /**
          * ServedPort
@@ -20727,6 +20817,8 @@ export interface components {
              *     ]
              */
             outdated_apps: string[];
+            /** @description Null unless it is a credential. */
+            scope: components["schemas"]["CredentialScope"] | null;
         };
         /**
          * StoredStream
@@ -21664,7 +21756,7 @@ export interface components {
              * Actions
              * @default []
              */
-            actions: ("account.manage" | "account.read" | "alert.manage" | "alert.read" | "alert.silence" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.discard" | "app.exec" | "app.move" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "backup.create" | "backup.manage" | "backup.manage_targets" | "backup.read" | "backup.restore" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.add_wildcard_domains" | "node.attach_resources" | "node.back_up" | "node.impersonate" | "node.manage_secrets" | "node.notify_private" | "node.prune" | "node.read" | "node.read_files" | "node.read_logs" | "node.store_backups" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "resource.bind" | "resource.configure" | "resource.create" | "resource.delete" | "resource.read" | "resource.rotate" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "service.call" | "service.expose" | "service.read" | "service.register" | "service.register_private" | "service.renew" | "service_config.read" | "service_config.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "temporal.access" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
+            actions: ("account.manage" | "account.read" | "alert.manage" | "alert.read" | "alert.silence" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.discard" | "app.exec" | "app.move" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "backup.create" | "backup.manage" | "backup.manage_targets" | "backup.read" | "backup.restore" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "credential.manage" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.add_wildcard_domains" | "node.attach_resources" | "node.back_up" | "node.impersonate" | "node.manage_secrets" | "node.notify_private" | "node.prune" | "node.read" | "node.read_files" | "node.read_logs" | "node.store_backups" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "resource.bind" | "resource.configure" | "resource.create" | "resource.delete" | "resource.read" | "resource.rotate" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "service.call" | "service.expose" | "service.read" | "service.register" | "service.register_private" | "service.renew" | "service_config.read" | "service_config.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "temporal.access" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
         };
         /**
          * Topology
@@ -22665,7 +22757,9 @@ export interface components {
          *         ttl_s: Seconds from the last push until a preview is deleted with its data.
          *         limit: The most previews that exist at a time.
          *         inherit_from: The environment whose settings a preview inherits. Null selects the base application.
-         *         inherit_secrets: The names of the secret variables and files that it inherits too.
+         *         inherit_variables: The names of the plain variables, files and build arguments that it inherits.
+         *         inherit_secrets: The names of those that it inherits even if they are secret.
+         *         repositories: Where it may use the Git credential, besides the repositories of the base application.
          *         databases: What it gets in place of each resource that is bound to that environment: nothing, an empty
          *             resource of its own, or one with the data of the latest backup.
          */
@@ -22712,6 +22806,14 @@ export interface components {
              */
             inherit_from?: string | null;
             /**
+             * Inherit Variables
+             * @default []
+             * @example [
+             *       "LOG_LEVEL"
+             *     ]
+             */
+            inherit_variables?: string[];
+            /**
              * Inherit Secrets
              * @default []
              * @example [
@@ -22719,6 +22821,14 @@ export interface components {
              *     ]
              */
             inherit_secrets?: string[];
+            /**
+             * Repositories
+             * @default []
+             * @example [
+             *       "https://github.com/acme"
+             *     ]
+             */
+            repositories?: string[];
             /**
              * Databases
              * @default none
@@ -22906,7 +23016,7 @@ export interface components {
              * Actions
              * @default []
              */
-            actions?: ("account.manage" | "account.read" | "alert.manage" | "alert.read" | "alert.silence" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.discard" | "app.exec" | "app.move" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "backup.create" | "backup.manage" | "backup.manage_targets" | "backup.read" | "backup.restore" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.add_wildcard_domains" | "node.attach_resources" | "node.back_up" | "node.impersonate" | "node.manage_secrets" | "node.notify_private" | "node.prune" | "node.read" | "node.read_files" | "node.read_logs" | "node.store_backups" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "resource.bind" | "resource.configure" | "resource.create" | "resource.delete" | "resource.read" | "resource.rotate" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "service.call" | "service.expose" | "service.read" | "service.register" | "service.register_private" | "service.renew" | "service_config.read" | "service_config.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "temporal.access" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
+            actions?: ("account.manage" | "account.read" | "alert.manage" | "alert.read" | "alert.silence" | "analysis.run" | "app.add_capabilities" | "app.adopt" | "app.configure" | "app.create" | "app.delete" | "app.deploy" | "app.discard" | "app.exec" | "app.move" | "app.operate" | "app.read" | "audit.read" | "audit.verify" | "backup.create" | "backup.manage" | "backup.manage_targets" | "backup.read" | "backup.restore" | "binding.manage" | "binding.read" | "code.read" | "code.write" | "cost.read" | "credential.manage" | "docs.read" | "firewall.read" | "firewall.write" | "group.manage" | "group.read" | "lease.manage" | "lease.read" | "logs.read" | "network.invite" | "network.manage" | "network.read" | "node.add_wildcard_domains" | "node.attach_resources" | "node.back_up" | "node.impersonate" | "node.manage_secrets" | "node.notify_private" | "node.prune" | "node.read" | "node.read_files" | "node.read_logs" | "node.store_backups" | "peer.manage" | "peer.read" | "placement.simulate" | "project.configure" | "project.manage" | "project.read" | "provider.manage" | "provider.read" | "quota.manage" | "quota.read" | "registry.manage" | "registry.read" | "resource.bind" | "resource.configure" | "resource.create" | "resource.delete" | "resource.read" | "resource.rotate" | "role.read" | "run.read" | "run.replay" | "secret.list" | "secret.write" | "service.call" | "service.expose" | "service.read" | "service.register" | "service.register_private" | "service.renew" | "service_config.read" | "service_config.write" | "signing_key.rotate" | "task.manage" | "task.read" | "task.run" | "task.run_process" | "temporal.access" | "traffic.read" | "traffic.write" | "user.manage" | "user.read" | "volume.delete" | "volume.read")[];
         };
         /**
          * PlacementConstraints

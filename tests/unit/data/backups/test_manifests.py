@@ -10,12 +10,13 @@ from typing import Any
 import pytest
 
 from iarnet.apps.recreation.resources import ResourceRecreator
-from iarnet.apps.recreation.secrets import add_secrets, map_secret_names
+from iarnet.apps.recreation.secrets import add_secrets, map_credential_scopes, map_secret_names
 from iarnet.data.backups.manifests import parse_manifest
 from iarnet.data.resources.catalog import ResourceCatalog
 from iarnet.errors import BackupCorrupt, BackupTooNew, Conflict, InvalidUrl
 from iarnet.models.backup import Restore, RestoreRequest
 from iarnet.models.backup_manifest import BackupManifest, BoundResource
+from iarnet.models.credential import CredentialScope
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from tests.support.data.backups import MIDNIGHT
 from tests.support.stores import new_store
@@ -92,11 +93,23 @@ async def test_secret_stays_in_the_project(tmp_path: Path, project: str, name: s
         ] == stored
 
 
+async def test_restore_mounts_no_credential(tmp_path: Path) -> None:
+    secrets = EncryptedSecretStore(MemoryCiphertextStore(), bytes(32))
+    await secrets.put("s3/key", SECRET, CredentialScope(purpose="backup"))
+    manifest = parse_changed("configuration.overrides.secrets", {"web.env.KEY": "s3/key"})
+    async with aclosing(await new_store(tmp_path / "iarnet.db", lambda: MIDNIGHT)) as store:
+        names = await map_secret_names(store, secrets, manifest, project="default", apps={"shop": "copy"})
+    assert names["s3/key"] == "restored/copy/s3/key"
+    async with add_secrets(secrets, {"credentials/git": SECRET}, map_credential_scopes(manifest, names), []):
+        scope = await secrets.get_scope("credentials/git")
+    assert scope == CredentialScope(purpose="git", urls=("https://git.example.org",))
+
+
 async def test_existing_secrets_are_neither_overwritten_nor_deleted() -> None:
     secrets, notes = EncryptedSecretStore(MemoryCiphertextStore(), bytes(32)), list[str]()
     await secrets.put("payments/key", "current")
     with pytest.raises(Conflict):
-        async with add_secrets(secrets, dict.fromkeys(("payments", "payments/key", "new"), SECRET), notes):
+        async with add_secrets(secrets, dict.fromkeys(("payments", "payments/key", "new"), SECRET), {}, notes):
             raise Conflict("A later step has failed.")
     assert (await secrets.get("payments/key"), await secrets.get_version("new")) == ("current", None)
     assert notes == ["The secret payments/key keeps its value, which is not the backup's."]

@@ -32,7 +32,7 @@ export function AddTargetDialog({ onClose }: { onClose: () => void }) {
     value: form[key],
     onChange: (event: { target: { value: string } }) => setForm({ ...form, [key]: event.target.value }),
   });
-  const prefix = `backup-targets/${name || "NAME"}`;
+  const prefix = `credentials/backup-targets/${name || "NAME"}`;
   const bucket = {
     region: form.region.trim() || undefined,
     access_key_secret: `${prefix}/access-key`,
@@ -51,7 +51,7 @@ export function AddTargetDialog({ onClose }: { onClose: () => void }) {
     try {
       await api.POST("/api/v1/backup-targets", { body });
     } finally {
-      // The target has its own copy, and every deployer could read this one.
+      // The target has its own copy.
       if (key_secret) await api.DELETE("/api/v1/secrets/{name}", { params: { path: { name: key_secret } } });
     }
     toast.success(t("targets.added", { name }), t("targets.keyAdvice"));

@@ -24,8 +24,14 @@ export function CreateEnvironmentDialog({ base, onClose }: BaseDialogProps) {
   const t = useT();
   const [name, setName] = useState("");
   const [ref, setRef] = useState("");
+  const [variables, setVariables] = useState("");
   const [secrets, setSecrets] = useState("");
-  const body = { name, ref: ref || undefined, inherit_secrets: splitNames(secrets) };
+  const body = {
+    name,
+    ref: ref || undefined,
+    inherit_variables: splitNames(variables),
+    inherit_secrets: splitNames(secrets),
+  };
   async function create() {
     const run = await unwrap(api.POST("/api/v1/apps/{app}/environments", { params: { path: { app: base } }, body }));
     await waitForRun(run.workflow_id, run.run_id);
@@ -41,6 +47,7 @@ export function CreateEnvironmentDialog({ base, onClose }: BaseDialogProps) {
       cli={[
         ...["environments", "create", base, name],
         ...option("--ref", body.ref),
+        ...repeat("--inherit-variable", body.inherit_variables),
         ...repeat("--inherit-secret", body.inherit_secrets),
       ]}
       onConfirm={create}
@@ -50,6 +57,9 @@ export function CreateEnvironmentDialog({ base, onClose }: BaseDialogProps) {
       </Field>
       <Field label={t("ref")} hint={t("create.refHint", { base })}>
         <Input value={ref} onChange={(event) => setRef(event.target.value)} />
+      </Field>
+      <Field label={t("inheritVariables")} hint={t("inheritVariablesHint")}>
+        <Input value={variables} onChange={(event) => setVariables(event.target.value)} />
       </Field>
       <Field label={t("inheritSecrets")} hint={t("inheritSecretsHint")}>
         <Input value={secrets} onChange={(event) => setSecrets(event.target.value)} />

@@ -154,6 +154,11 @@ function EnvironmentTable({ label, rows, renderActions }: EnvironmentTableProps)
                 {row.name}
               </Link>
               <p className="text-xs text-muted">{row.app}</p>
+              {row.withheld_variables.length > 0 && (
+                <p className="max-w-72 text-xs text-muted">
+                  {t("withheld", { names: row.withheld_variables.join(", ") })}
+                </p>
+              )}
             </Td>
             <Td>
               <StatusBadge status={row.status} />

@@ -98,6 +98,8 @@ export function PolicyDialog({ base, parents, onClose }: BaseDialogProps & { par
         hours: String(policy.ttl_s / HOUR_S),
         limit: String(policy.limit),
         parent: policy.inherit_from ?? base,
+        variables: policy.inherit_variables.join(", "),
+        repositories: policy.repositories.join(", "),
         secrets: policy.inherit_secrets.join(", "),
         databases: policy.databases,
       };
@@ -116,6 +118,8 @@ export function PolicyDialog({ base, parents, onClose }: BaseDialogProps & { par
       ttl_s: toSeconds(form.hours),
       limit: Number(form.limit),
       inherit_from: form.parent,
+      repositories: splitNames(form.repositories),
+      inherit_variables: splitNames(form.variables),
       inherit_secrets: splitNames(form.secrets),
       databases: form.databases,
     };
@@ -180,8 +184,14 @@ export function PolicyDialog({ base, parents, onClose }: BaseDialogProps & { par
                   ))}
                 </Select>
               </Field>
+              <Field label={t("inheritVariables")} hint={t("inheritVariablesHint")}>
+                <Input value={form.variables} onChange={(event) => edit({ variables: event.target.value })} />
+              </Field>
               <Field label={t("inheritSecrets")} hint={t("inheritSecretsHint")}>
                 <Input value={form.secrets} onChange={(event) => edit({ secrets: event.target.value })} />
+              </Field>
+              <Field label={t("policy.repositories")} hint={t("policy.repositoriesHint")}>
+                <Input value={form.repositories} onChange={(event) => edit({ repositories: event.target.value })} />
               </Field>
               <Field label={t("policy.databases")} hint={t(`policy.databaseHints.${form.databases}`)}>
                 <Select

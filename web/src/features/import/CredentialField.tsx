@@ -13,19 +13,30 @@ import {
   Select,
   Textarea,
 } from "@/components";
+import { repeat } from "@/features/tasks/commands";
 import { useT } from "./locales";
 
 const PREFIX = "credentials/";
 
+interface CredentialFieldProps {
+  url: string;
+  value: string;
+  onChange: (name: string) => void;
+}
+
 /** Choose the stored credential for a private repository, or store a new one. */
-export function CredentialField({ value, onChange }: { value: string; onChange: (name: string) => void }) {
+export function CredentialField({ url, value, onChange }: CredentialFieldProps) {
   const t = useT();
   const [adding, setAdding] = useState(false);
   const secrets = useQuery({ queryKey: ["secrets"], queryFn: () => unwrap(api.GET("/api/v1/secrets")) });
-  const names = secrets.data?.names.filter((name) => name.startsWith(PREFIX)) ?? [];
+  const credentials = secrets.data?.credentials ?? {};
+  const names = Object.entries(credentials)
+    .filter(([name, { purpose }]) => name.startsWith(PREFIX) && (purpose === "git" || purpose === "unassigned"))
+    .map(([name]) => name);
+  const urls = credentials[value]?.urls.join(", ");
   return (
     <>
-      <Field label={t("credential")} hint={t("hint.credential")}>
+      <Field label={t("credential")} hint={urls ? t("credentialSentTo", { urls }) : t("hint.credential")}>
         <div className="flex gap-2">
           <Select value={value} onChange={(event) => onChange(event.target.value)} className="flex-1">
             <option value="">{t("noCredential")}</option>
@@ -43,7 +54,8 @@ export function CredentialField({ value, onChange }: { value: string; onChange: 
       </Field>
       {adding && (
         <CredentialDialog
-          taken={names}
+          url={url}
+          taken={secrets.data?.names ?? []}
           onStored={(name) => secrets.refetch().then(() => onChange(name))}
           onClose={() => setAdding(false)}
         />
@@ -53,21 +65,24 @@ export function CredentialField({ value, onChange }: { value: string; onChange: 
 }
 
 interface CredentialDialogProps {
+  url: string;
   taken: readonly string[];
   onStored: (name: string) => Promise<void>;
   onClose: () => void;
 }
 
-function CredentialDialog({ taken, onStored, onClose }: CredentialDialogProps) {
+function CredentialDialog({ url, taken, onStored, onClose }: CredentialDialogProps) {
   const t = useT();
   const [type, setType] = useState<"token" | "key">("token");
   const [label, setLabel] = useState("");
   const [value, setValue] = useState("");
+  const [destinations, setDestinations] = useState(url);
+  const urls = destinations.split(/[\s,]+/).filter(Boolean);
   const name = PREFIX + label;
   const isTaken = taken.includes(name);
   const store = useMutation({
     mutationFn: async () => {
-      await api.PUT("/api/v1/secrets/{name}", { params: { path: { name } }, body: { value } });
+      await api.PUT("/api/v1/secrets/{name}", { params: { path: { name } }, body: { value, urls } });
       await onStored(name);
     },
     onSuccess: onClose,
@@ -79,7 +94,11 @@ function CredentialDialog({ taken, onStored, onClose }: CredentialDialogProps) {
   };
   const footer = (
     <>
-      <CopyCliCommand compact args={["secrets", "set", label ? name : `${PREFIX}NAME`]} className="mr-auto -ml-2" />
+      <CopyCliCommand
+        compact
+        args={["secrets", "set", label ? name : `${PREFIX}NAME`, ...repeat("--url", urls)]}
+        className="mr-auto -ml-2"
+      />
       <Button onClick={onClose}>{t("cancel")}</Button>
       <Button type="submit" variant="primary" disabled={isTaken} loading={store.isPending}>
         {t("save")}
@@ -103,6 +122,9 @@ function CredentialDialog({ taken, onStored, onClose }: CredentialDialogProps) {
           value={label}
           onChange={(e) => setLabel(e.target.value)}
         />
+      </Field>
+      <Field label={t("credentialUrls")} hint={t("hint.credentialUrls")}>
+        <Input required value={destinations} onChange={(event) => setDestinations(event.target.value)} />
       </Field>
       <SegmentedControl
         label={t("credentialType")}

@@ -105,6 +105,7 @@ export function SourceStep() {
             </Field>
             <div className="col-span-full">
               <CredentialField
+                url={url}
                 value={credential}
                 onChange={(next) => {
                   setCredential(next);

@@ -161,6 +161,7 @@ export function VariableFields({ state: { form, errors, change } }: { state: For
   const secrets = useQuery({
     queryKey: ["secrets"],
     queryFn: () => unwrap(api.GET("/api/v1/secrets")),
+    select: ({ names, credentials }) => names.filter((name) => !Object.hasOwn(credentials, name)),
     enabled: variables.some(({ isSecret }) => isSecret),
   });
   const update = (index: number, changes: Partial<Variable>) =>
@@ -192,7 +193,7 @@ export function VariableFields({ state: { form, errors, change } }: { state: For
                 onChange={(event) => update(index, { value: event.target.value })}
               >
                 <option value="">{t("form.chooseSecret")}</option>
-                {[...new Set([...(secrets.data?.names ?? []), value])].filter(Boolean).map((secret) => (
+                {[...new Set([...(secrets.data ?? []), value])].filter(Boolean).map((secret) => (
                   <option key={secret}>{secret}</option>
                 ))}
               </Select>

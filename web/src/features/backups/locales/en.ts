@@ -174,7 +174,7 @@ export const en = {
     scanned: "The list of backups is up to date",
     existingKey: "Key of existing backups (optional)",
     existingKeyHint: "With it, the backups that another node has stored there are listed and can be restored.",
-    secretsHint: "Both are stored as secrets of the project, below {{prefix}}/.",
+    secretsHint: "Both are stored below {{prefix}}/. No workload can use them.",
     added: "Added the target {{name}}",
     keyOf: "Key of {{name}}",
     keyAdvice: "Keep the target’s key somewhere else too. Without it, nobody can read the backups.",

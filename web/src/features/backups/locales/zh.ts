@@ -171,7 +171,7 @@ export const zh: Translation<typeof en> = {
     scanned: "备份列表已更新",
     existingKey: "已有备份的密钥（可选）",
     existingKeyHint: "提供后，会列出其他节点存放在该处的备份，并可恢复。",
-    secretsHint: "两者都将作为项目的机密保存在 {{prefix}}/ 下。",
+    secretsHint: "两者都将保存在 {{prefix}}/ 下，任何工作负载都无法使用。",
     added: "已添加备份目标 {{name}}",
     keyOf: "{{name}} 的密钥",
     keyAdvice: "请在别处另存一份备份目标的密钥。没有它，任何人都无法读取备份。",

@@ -1,7 +1,6 @@
 export const en = {
   title: "Environments",
-  description:
-    "Each environment is an application with its own data. It inherits variables, but no secrets by default.",
+  description: "Each environment is an application with its own data. It inherits only the variables that you name.",
   name: "Name",
   status: "Status",
   ref: "Branch or tag",
@@ -10,6 +9,9 @@ export const en = {
   promotedFrom: "Images from {{app}} r{{revision}}",
   addresses: "Domains",
   actions: "Actions",
+  withheld: "Withheld: {{names}}",
+  inheritVariables: "Inherited variables",
+  inheritVariablesHint: "Names or patterns, separated by commas. * selects all that are not secret.",
   inheritSecrets: "Inherited secrets",
   inheritSecretsHint: "Names or patterns, separated by commas. Other secrets are not inherited.",
   create: {
@@ -42,7 +44,7 @@ export const en = {
   },
   policy: {
     title: "Preview settings",
-    description: "Automatic previews need deploy on push. Existing previews keep their domain and what they inherit.",
+    description: "Automatic previews need deploy on push. Existing previews keep their domain and their databases.",
     pullRequests: "Preview each pull request, except those from forks",
     branches: "Branches",
     branchesHint: "Pushes to these branches get a preview. Patterns such as feature/*, separated by commas.",
@@ -51,6 +53,8 @@ export const en = {
     certificates: { internal: "Internal CA", acme: "ACME", none: "None (HTTP)" },
     limit: "Maximum number",
     inheritFrom: "Inherit variables from",
+    repositories: "Other repositories",
+    repositoriesHint: "URLs of private submodules that the base application does not use, separated by commas.",
     databases: "Databases",
     databaseKinds: { none: "None", empty: "Empty", backup: "From the latest backup" },
     databaseHints: {

@@ -3,7 +3,7 @@ import type { en } from "./en";
 
 export const zh: Translation<typeof en> = {
   title: "环境",
-  description: "每个环境都是一个拥有独立数据的应用。它继承变量，但默认不继承密钥。",
+  description: "每个环境都是一个拥有独立数据的应用。它只继承你指定的变量。",
   name: "名称",
   status: "状态",
   ref: "分支或标签",
@@ -12,6 +12,9 @@ export const zh: Translation<typeof en> = {
   promotedFrom: "镜像来自 {{app}} r{{revision}}",
   addresses: "域名",
   actions: "操作",
+  withheld: "未继承：{{names}}",
+  inheritVariables: "继承的变量",
+  inheritVariablesHint: "名称或通配模式，以逗号分隔。* 表示所有非密钥变量。",
   inheritSecrets: "继承的密钥",
   inheritSecretsHint: "名称或通配模式，以逗号分隔。其他密钥不会被继承。",
   create: {
@@ -44,7 +47,7 @@ export const zh: Translation<typeof en> = {
   },
   policy: {
     title: "预览设置",
-    description: "自动预览需要开启推送即部署。已有预览保留其域名和继承设置。",
+    description: "自动预览需要开启推送即部署。已有预览保留其域名和数据库。",
     pullRequests: "为每个拉取请求创建预览（来自复刻仓库的除外）",
     branches: "分支",
     branchesHint: "推送到这些分支时创建预览。可使用 feature/* 等模式，以逗号分隔。",
@@ -53,6 +56,8 @@ export const zh: Translation<typeof en> = {
     certificates: { internal: "内部 CA", acme: "ACME", none: "无（HTTP）" },
     limit: "数量上限",
     inheritFrom: "变量继承自",
+    repositories: "其他仓库",
+    repositoriesHint: "基础应用未使用的私有子模块的 URL，以逗号分隔。",
     databases: "数据库",
     databaseKinds: { none: "无", empty: "空数据库", backup: "从最新备份恢复" },
     databaseHints: {
