@@ -9,13 +9,8 @@ from iarnet.errors import Conflict, Forbidden, InvalidComponent, InvalidInput
 from iarnet.models.access import Principal
 from iarnet.models.component import Component
 from iarnet.models.traffic import HTTP_PROTOCOLS, Endpoint, Route, RouteBackend, Service
-from iarnet.runtime.ssrf_guard import extract_embedded_ipv4
+from iarnet.runtime.ssrf_guard import classify_address, describe_forbidden, extract_embedded_ipv4
 from iarnet.store.base import Store
-
-# The ranges from which engines and clusters number their networks (RFC 1918, 6598, 2544 and 4193).
-_PRIVATE_NETWORKS = tuple(
-    map(ip_network, ("10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "198.18.0.0/15", "fc00::/7"))
-)
 
 
 async def validate_route(store: Store, route: Route) -> Route:
@@ -64,9 +59,8 @@ def check_external_address(
     address: IPv4Address | IPv6Address, services: Iterable[Service], app: str, network_pool: str
 ) -> None:
     """Raise `InvalidInput` for an address that points at this host or bypasses application isolation."""
-    address = (isinstance(address, IPv6Address) and address.ipv4_mapped) or address
-    local = address.is_loopback or address.is_link_local or address.is_unspecified
-    if local or address.is_multicast or address == IPv4Address("255.255.255.255"):
+    address = extract_embedded_ipv4(address) or address
+    if address.is_loopback or describe_forbidden(address):
         hint = "Use a unicast address that the gateway can reach over the network."
         raise InvalidInput(f"{address} is not an external address.", where="address", hint=hint)
     inside = next((s for s in services if address in ip_network(s.subnet, strict=False)), None)
@@ -81,13 +75,12 @@ def check_external_address(
 
 
 def authorize_external_address(principal: Principal, address: IPv4Address | IPv6Address) -> None:
-    """Raise `Forbidden` for a private address, unless the principal may manage the traffic of all projects.
+    """Raise `Forbidden` for an address that is not public, unless the principal may manage all projects' traffic.
 
     The gateway connects from the host, so it reaches every container there, whichever network that is in.
     """
-    target = extract_embedded_ipv4(address) or address
-    if any(target in network for network in _PRIVATE_NETWORKS) and not principal.is_allowed("traffic.write"):
-        message = f"{address} is a private address, which needs the permission traffic.write in all projects."
+    if classify_address(address) != "public" and not principal.is_allowed("traffic.write"):
+        message = f"{address} is a private address or the node's own, which needs traffic.write in all projects."
         raise Forbidden(message, where="address", hint="Ask an operator of all projects to add the endpoint.")
 
 

@@ -6,6 +6,7 @@ from typing import Self
 from pydantic import Field, field_validator, model_validator
 
 from iarnet.models.base import Value
+from iarnet.runtime.ssrf_guard import describe_forbidden
 
 MAX_TUNNEL_ADDRESSES = 8
 MAX_PARTICIPANTS = 256
@@ -21,8 +22,8 @@ class TunnelAddress(Value):
     @classmethod
     def _normalize_ip(cls, text: str) -> str:
         address = ip_address(text)
-        if address.is_unspecified or address.is_multicast or address.is_link_local or "%" in text:
-            raise ValueError("must be a unicast address that is not link-local")
+        if describe_forbidden(address) or "%" in text:
+            raise ValueError("must be a unicast address that is not link-local or that of cloud metadata")
         return str(address)
 
 

@@ -15,7 +15,7 @@ from itertools import islice
 
 from iarnet.config.sections import SocketAddress
 from iarnet.errors import InvalidInput, NodeUnreachable
-from iarnet.runtime.ssrf_guard import IpAddress, extract_embedded_ipv4, is_metadata_address
+from iarnet.runtime.ssrf_guard import IpAddress, describe_forbidden, extract_embedded_ipv4
 
 MAX_ADDRESS_LENGTH = 255
 MAX_ADDRESSES = 64
@@ -31,7 +31,6 @@ _GRPC_SCHEMES = frozenset(
     | {"xds"}
 )
 _METADATA_NAMES = frozenset({"metadata", "metadata.goog", "metadata.google.internal", "instance-data"})
-_THIS_NETWORK = ipaddress.IPv4Network("0.0.0.0/8")
 _FORMAT_PROBLEM = "is not of the form host:port"
 # A lookup cannot be cancelled. In the default executor, names with a silent DNS server would stall the whole node.
 _RESOLVER_THREADS = ThreadPoolExecutor(16, thread_name_prefix="peer-dns")
@@ -130,15 +129,9 @@ def _find_ip_problem(ip: IpAddress, *, allow_loopback: bool) -> str:
         return _find_ip_problem(inner, allow_loopback=False)
     if ip.is_loopback:
         return "" if allow_loopback else "is a loopback address"
-    if ip.is_unspecified or ip in _THIS_NETWORK:
-        return "is an unspecified address"
-    if ip.is_link_local:
-        return "is a link-local address"
-    if ip.is_multicast:
-        return "is a multicast address"
-    if ip.is_reserved:
-        return "is a reserved or broadcast address"
-    return "is a cloud metadata service" if is_metadata_address(ip) else ""
+    if kind := describe_forbidden(ip):
+        return f"is {kind}"
+    return "is a reserved address" if ip.is_reserved else ""
 
 
 def _invalid_address_error(text: str, problem: str) -> InvalidInput:

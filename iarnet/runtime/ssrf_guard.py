@@ -1,27 +1,45 @@
-"""Protection against server-side request forgery: hosts that a repository names must have public addresses."""
+"""The address policy of the node's outbound requests, against server-side request forgery (decision 0269).
+
+Anyone may name a public address. A private one, or one of this machine, needs an administrator's consent, which
+each caller establishes in its own way. Nobody may name the others, such as that of a cloud metadata service.
+"""
 
 import asyncio
 import ipaddress
 import socket
+from collections.abc import Collection, Iterable
+from contextlib import suppress
 from dataclasses import dataclass
+from typing import Any, Literal
 
 from iarnet.errors import InvalidUrl, SourceError
 
 IpAddress = ipaddress.IPv4Address | ipaddress.IPv6Address
+IpNetwork = ipaddress.IPv4Network | ipaddress.IPv6Network
+AddressScope = Literal["public", "private", "machine", "forbidden"]
 
-_NAT64 = ipaddress.IPv6Network("64:ff9b::/96")
-# The instance metadata services outside the link-local range: Alibaba Cloud, Azure, Oracle, AWS and Google Cloud.
-_METADATA_NETWORKS = tuple(
+METADATA_NETWORKS = tuple(
     ipaddress.ip_network(network)
     for network in (
-        "100.100.100.200/32",
-        "168.63.129.16/32",
-        "192.0.0.192/32",
-        "fd00:c1::a9fe:a9fe/128",
-        "fd00:ec2::/32",
-        "fd20:ce::254/128",
+        "169.254.0.0/16",
+        "100.100.100.200/32",  # Alibaba Cloud
+        "168.63.129.16/32",  # Azure
+        "192.0.0.192/32",  # Oracle
+        "64:ff9b::a9fe:0/112",  # the first range through NAT64
+        "fd00:42::42/128",  # Scaleway
+        "fd00:a9fe:a9fe::1/128",  # Akamai
+        "fd00:c1::a9fe:a9fe/128",  # Oracle
+        "fd00:ec2::/32",  # AWS
+        "fd20:ce::254/128",  # Google Cloud
+        "fe80::a9fe:a9fe/128",  # OpenStack
     )
 )
+"""The addresses at which clouds serve instance metadata and credentials."""
+
+_NAT64 = ipaddress.IPv6Network("64:ff9b::/96")
+_THIS_NETWORK = ipaddress.IPv4Network("0.0.0.0/8")
+_BROADCAST = ipaddress.IPv4Address("255.255.255.255")
+FORBIDDEN_HINT = "Use the address of the server itself."
 GIT_HINT = "Set git.allow_private_hosts to allow such hosts."
 
 
@@ -53,9 +71,16 @@ async def resolve_host_addresses(
     """Resolve a host to IP addresses. Callers connect to these instead of the name to prevent DNS rebinding.
 
     Raises:
-        InvalidUrl: An address is private and `allow_private` is false.
+        InvalidUrl: As `require_allowed_addresses`.
         SourceError: The host cannot be resolved.
     """
+    addresses = await look_up_host(host, port, time_s)
+    require_allowed_addresses(host, addresses, allow_private=allow_private, hint=hint)
+    return addresses
+
+
+async def look_up_host(host: str, port: int, time_s: float) -> tuple[str, ...]:
+    """Resolve a host for a caller that classifies the addresses itself. Raises `SourceError`."""
     try:
         async with asyncio.timeout(time_s):
             found = await asyncio.get_running_loop().getaddrinfo(host, port, type=socket.SOCK_STREAM)
@@ -63,44 +88,79 @@ async def resolve_host_addresses(
         raise SourceError(
             f"Cannot resolve host {host}.", where=host, hint="Check the URL and this machine's DNS configuration."
         ) from error
-    addresses = tuple(dict.fromkeys(str(info[4][0]) for info in found))
-    if not allow_private:
-        reject_private_addresses(host, addresses, hint)
-    return addresses
+    return _list_usable(found)
 
 
-def reject_private_addresses(host: str, addresses: tuple[str, ...], hint: str = GIT_HINT) -> None:
-    """Raise `InvalidUrl` unless all of the host's addresses are public."""
-    if all(is_public_address(ipaddress.ip_address(address.split("%")[0])) for address in addresses):
-        return
-    raise InvalidUrl(
-        f"The host {host} is in a private network or on this machine.",
-        where=host,
-        hint=hint,
-    )
+def require_allowed_addresses(
+    host: str, addresses: Iterable[str], *, allow_private: bool, hint: str = GIT_HINT
+) -> None:
+    """Check all IP addresses of a host. `hint` tells how to allow a private one.
+
+    Raises:
+        InvalidUrl: An address is forbidden or, without `allow_private`, is private or one of this machine.
+        ValueError: One is no IP address.
+    """
+    for address in map(parse_ip, addresses):
+        if kind := describe_forbidden(address):
+            raise InvalidUrl(f"The host {host} has {kind}.", where=host, hint=FORBIDDEN_HINT)
+        if not allow_private and classify_address(address) != "public":
+            raise InvalidUrl(f"The host {host} is in a private network or on this machine.", where=host, hint=hint)
 
 
-def reject_metadata_addresses(host: str, addresses: tuple[str, ...], hint: str) -> None:
-    """Raise `InvalidUrl` if an address is link-local, multicast, unspecified or that of a cloud metadata service."""
-    for text in addresses:
-        address = ipaddress.ip_address(text.partition("%")[0])
-        address = extract_embedded_ipv4(address) or address
-        if address.is_link_local or address.is_unspecified or address.is_multicast or is_metadata_address(address):
-            message = f"The host {host} has a link-local, cloud metadata, multicast or unspecified address."
-            raise InvalidUrl(message, where=host, hint=hint)
+def require_allowed_tls_host(host: str) -> None:
+    """Check a host of a server that an administrator has configured, and whose certificate is verified. Blocks.
+
+    That verification makes DNS rebinding useless, so the caller may connect to the name. A name without an address
+    passes, because a proxy may resolve it.
+
+    Raises:
+        InvalidUrl: An address is forbidden.
+    """
+    with suppress(OSError, UnicodeError):
+        found = socket.getaddrinfo(host, None, type=socket.SOCK_STREAM)
+        require_allowed_addresses(host, _list_usable(found), allow_private=True)
 
 
-def is_metadata_address(address: IpAddress) -> bool:
-    """Return whether an address is that of a cloud metadata service outside the link-local range."""
-    return any(address in network for network in _METADATA_NETWORKS)
+def classify_address(address: IpAddress, own_addresses: Collection[IpAddress] | None = None) -> AddressScope:
+    """Return the scope of an address. Without `own_addresses`, those of this machine are read now.
+
+    A connection to the machine's own public address passes no outer firewall, so that address is not `public`.
+    """
+    address = extract_embedded_ipv4(address) or address
+    if describe_forbidden(address):
+        return "forbidden"
+    if address.is_loopback or address in (list_own_addresses() if own_addresses is None else own_addresses):
+        return "machine"
+    is_site_local = isinstance(address, ipaddress.IPv6Address) and address.is_site_local
+    return "public" if address.is_global and not is_site_local else "private"
 
 
-def is_public_address(address: IpAddress) -> bool:
-    """Return whether an address is globally routable, judging an IPv4 address embedded in IPv6 as IPv4."""
-    inner = extract_embedded_ipv4(address)
-    if inner is not None:
-        return is_public_address(inner)
-    return address.is_global and not address.is_multicast
+def describe_forbidden(address: IpAddress) -> str:
+    """Return the kind of an address that nobody may name, such as "a multicast address", or "". No I/O."""
+    address = extract_embedded_ipv4(address) or address
+    if address.is_link_local or any(address in network for network in METADATA_NETWORKS):
+        return "a link-local or cloud metadata address"
+    if address.is_unspecified or address in _THIS_NETWORK:
+        return "an unspecified address"
+    if address.is_multicast:
+        return "a multicast address"
+    # Clusters use the reserved range of IPv4 as a private one.
+    is_reserved = address.version == 6 and address.is_reserved and not address.is_loopback
+    return "a reserved or broadcast address" if is_reserved or address == _BROADCAST else ""
+
+
+def list_own_addresses() -> frozenset[IpAddress]:
+    """Return the addresses of this machine's network interfaces."""
+    import psutil
+
+    found = (each for interface in psutil.net_if_addrs().values() for each in interface)
+    return frozenset(parse_ip(each.address) for each in found if each.family in (socket.AF_INET, socket.AF_INET6))
+
+
+def parse_ip(text: str) -> IpAddress:
+    """Return an address without its zone, or the IPv4 address that it embeds. Raises `ValueError`."""
+    address = ipaddress.ip_address(text.partition("%")[0])
+    return extract_embedded_ipv4(address) or address
 
 
 def extract_embedded_ipv4(address: IpAddress) -> IpAddress | None:
@@ -112,6 +172,12 @@ def extract_embedded_ipv4(address: IpAddress) -> IpAddress | None:
     if address.teredo:
         return address.teredo[1]
     return address.ipv4_mapped or address.sixtofour
+
+
+def _list_usable(found: Iterable[tuple[Any, ...]]) -> tuple[str, ...]:
+    addresses = tuple(dict.fromkeys(str(info[4][0]) for info in found))
+    # Multicast DNS adds a link-local address to the others of a host in the local network.
+    return tuple(each for each in addresses if not each.startswith("fe80:")) or addresses
 
 
 def _bracket(host: str) -> str:

@@ -17,10 +17,11 @@ import httpx
 
 from iarnet.errors import IarnetError, InvalidInput, InvalidUrl, RepositoryNotFound, SourceError, SourceTooLarge
 from iarnet.models.source import GitSource
+from iarnet.runtime.pinned_requests import stream_pinned
 from iarnet.runtime.ssrf_guard import (
     NO_PRIVATE_HOSTS,
     HostAllowlist,
-    reject_private_addresses,
+    require_allowed_addresses,
     resolve_host_addresses,
 )
 from iarnet.sources.base import RemoteSource, SourceStore
@@ -131,21 +132,13 @@ class SourceDownloader:
         raise InvalidUrl(f"The server redirects more than {_MAX_REDIRECTS} times.", hint="Use the final URL.")
 
     async def _get(self, url: httpx.URL, file: IO[bytes], used_bytes: int) -> httpx.Response:
-        """Send one request to an address that was checked, so that a second DNS answer can't change the host."""
-        *others, last = await self._resolve(url)
-        for address in others:
-            with suppress(httpx.ConnectError, httpx.ConnectTimeout):
-                return await self._get_from(address, url, file, used_bytes)
-        return await self._get_from(last, url, file, used_bytes)
-
-    async def _get_from(self, address: str, url: httpx.URL, file: IO[bytes], used_bytes: int) -> httpx.Response:
+        addresses = await self._resolve(url)
         trust = await asyncio.to_thread(ssl.create_default_context, cafile=self.ca_bundle)
         timeout = httpx.Timeout(None, connect=_CONNECT_TIMEOUT_S)
-        headers = {"Host": url.netloc.decode(), "Accept-Encoding": "identity"}
-        extensions = {} if self.proxy else {"sni_hostname": url.raw_host.decode()}
+        headers = {"Accept-Encoding": "identity"}
         async with (
             httpx.AsyncClient(verify=trust, proxy=self.proxy, timeout=timeout, trust_env=False) as client,
-            client.stream("GET", url.copy_with(host=address), headers=headers, extensions=extensions) as response,
+            stream_pinned(client, client.build_request("GET", url, headers=headers), addresses) as response,
         ):
             if response.is_success:
                 async for chunk in response.aiter_raw():
@@ -159,8 +152,8 @@ class SourceDownloader:
             return await resolve_host_addresses(host, port, allow_private=is_allowed, hint=hint)
         # The proxy resolves and vets hostnames. IP literals are still checked here.
         with suppress(ValueError):
-            reject_private_addresses(host, () if is_allowed else (host,), hint)
-        return (host,)
+            require_allowed_addresses(host, (host,), allow_private=is_allowed, hint=hint)
+        return ()
 
     def _parse_url(self, text: str, *, has_checksum: bool, base: httpx.URL | None = None) -> httpx.URL:
         try:

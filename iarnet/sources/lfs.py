@@ -11,7 +11,7 @@ import shutil
 import ssl
 import tempfile
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from pathlib import Path
 from typing import IO, Any, NamedTuple
 from urllib.parse import unquote
@@ -20,6 +20,7 @@ import httpx
 from pydantic import BaseModel, ValidationError
 
 from iarnet.errors import AccessDenied, IarnetError, InvalidUrl, RepositoryNotFound, SourceError
+from iarnet.runtime.pinned_requests import stream_pinned
 from iarnet.sources.git_objects import LFS_DIRECTORY, GitObjectReader, GitTree
 from iarnet.sources.remote import GitRemote
 
@@ -197,13 +198,7 @@ async def _send_request(
         sent = httpx.Headers(credential)
         sent.update(headers)
         sent.update({"Host": url.netloc.decode(), "Accept-Encoding": "identity"})
-        *others, last = addresses or (url.host,)
-        for address in others:
-            with suppress(httpx.ConnectError, httpx.ConnectTimeout):
-                response = await _send_to_address(remote, address, url, sent, body, target, max_bytes)
-                break
-        else:
-            response = await _send_to_address(remote, last, url, sent, body, target, max_bytes)
+        response = await _send_once(remote, addresses, url, sent, body, target, max_bytes)
         if not response.has_redirect_location:
             return _require_success(response.status_code, remote.explain_withheld_credential(origin + path))
         previous, url = url, url.join(response.headers["Location"])
@@ -212,24 +207,22 @@ async def _send_request(
     raise InvalidUrl(f"The server redirects more than {_MAX_REDIRECTS} times.", hint="Check the LFS server.")
 
 
-async def _send_to_address(
+async def _send_once(
     remote: GitRemote,
-    address: str,
+    addresses: Sequence[str],
     url: httpx.URL,
     headers: httpx.Headers,
     body: Mapping[str, Any] | None,
     target: IO[bytes],
     max_bytes: int,
 ) -> httpx.Response:
-    """Send one request to an address that was checked, so that a second DNS answer can't change the host."""
     program = remote.connector.program
     trust = await asyncio.to_thread(ssl.create_default_context, cafile=program.ca_bundle)
     timeout = httpx.Timeout(None, connect=_CONNECT_TIMEOUT_S)
-    extensions = {} if program.proxy else {"sni_hostname": url.raw_host.decode()}
-    method, pinned = "POST" if body else "GET", url.copy_with(host=address)
+    method = "POST" if body else "GET"
     async with (
         httpx.AsyncClient(verify=trust, proxy=program.proxy, timeout=timeout, trust_env=False) as client,
-        client.stream(method, pinned, headers=headers, json=body, extensions=extensions) as response,
+        stream_pinned(client, client.build_request(method, url, headers=headers, json=body), addresses) as response,
     ):
         if response.is_success:
             async for chunk in response.aiter_raw():

@@ -2,7 +2,6 @@
 
 import base64
 import contextlib
-import ipaddress
 import os
 import re
 import shlex
@@ -26,8 +25,9 @@ from iarnet.models.source import RemoteRefs
 from iarnet.runtime.ssrf_guard import (
     GIT_HINT,
     HostAllowlist,
-    is_public_address,
-    reject_private_addresses,
+    classify_address,
+    parse_ip,
+    require_allowed_addresses,
     resolve_host_addresses,
 )
 from iarnet.secrets.base import SecretStore, credential_secret_name
@@ -114,7 +114,7 @@ class GitRemoteConnector:
         if self.program.proxy and url.scheme != "ssh":
             # The proxy resolves and vets hostnames. IP literals are still checked here.
             with contextlib.suppress(ValueError):
-                reject_private_addresses(url.host, () if is_allowed else (url.host,), hint)
+                require_allowed_addresses(url.host, (url.host,), allow_private=is_allowed, hint=hint)
             return ()
         addresses = await resolve_host_addresses(url.host, url.port, allow_private=is_allowed, hint=hint)
         if self.parent and _are_public(self.parent.addresses) and not _are_public(addresses):
@@ -351,7 +351,7 @@ class GitRemote:
 
 def _are_public(addresses: tuple[str, ...]) -> bool:
     """Return whether there are addresses and all of them are public."""
-    return bool(addresses) and all(is_public_address(ipaddress.ip_address(each.split("%")[0])) for each in addresses)
+    return bool(addresses) and all(classify_address(parse_ip(each)) == "public" for each in addresses)
 
 
 def _authorization(url: RepositoryUrl, secret: str) -> str:

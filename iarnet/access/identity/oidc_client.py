@@ -11,7 +11,8 @@ from urllib.parse import quote_plus, urlencode
 from pydantic import BaseModel, ValidationError
 
 from iarnet.config.auth import OidcSettings, is_secure_url
-from iarnet.errors import IdentityProviderError, Unauthorized
+from iarnet.errors import IdentityProviderError, InvalidUrl, Unauthorized
+from iarnet.runtime.ssrf_guard import require_allowed_tls_host
 
 if TYPE_CHECKING:
     import httpx
@@ -106,9 +107,14 @@ class OidcClient:
             self._tls = await asyncio.to_thread(self._create_tls_context)
         # Plain HTTP is allowed only on loopback, so it must not go through a proxy.
         trust_env = url.startswith("https:")
+        if not trust_env and self._settings.issuer.startswith("https:"):
+            raise _provider_error("one of its endpoints does not use HTTPS")
         try:
+            await asyncio.to_thread(require_allowed_tls_host, httpx.URL(url).host)
             async with httpx.AsyncClient(timeout=_TIMEOUT_S, verify=self._tls, trust_env=trust_env) as client:
                 return await client.request(method, url, **options)
+        except InvalidUrl as error:
+            raise _provider_error(f"the address of {error.where} is not allowed") from error
         except (httpx.HTTPError, httpx.InvalidURL) as error:
             raise _provider_error(f"the request to {url} ended with {type(error).__name__}") from error
 

@@ -10,7 +10,7 @@ from iarnet.data.backups.restic import ResticRepository
 from iarnet.errors import BackupError, BackupTargetFull, BackupTargetUnavailable, NotFound, SourceError
 from iarnet.models.backup import Backup
 from iarnet.models.backup_target import LOCAL_TARGET, BackupTarget
-from iarnet.runtime.ssrf_guard import reject_metadata_addresses, resolve_host_addresses
+from iarnet.runtime.ssrf_guard import resolve_host_addresses
 from iarnet.secrets.base import SecretStore
 from iarnet.secrets.credentials import read_credential
 from iarnet.store.base import Store
@@ -137,7 +137,6 @@ async def _require_reachable(target: BackupTarget) -> None:
         addresses = await resolve_host_addresses(host, port, allow_private=target.allows_private, hint=_PRIVATE_HINT)
     except SourceError as error:
         raise BackupTargetUnavailable(error.message, where=target.name, hint=error.hint) from error
-    reject_metadata_addresses(host, addresses, "Use the address of the object store itself.")
     problem = ""
     for address in addresses:
         try:

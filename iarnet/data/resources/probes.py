@@ -11,7 +11,7 @@ from urllib.parse import parse_qs, unquote, urlsplit
 
 from iarnet.errors import IarnetError
 from iarnet.models.resource_url import FILE_TYPE, ResourceUrl
-from iarnet.runtime.ssrf_guard import reject_metadata_addresses, resolve_host_addresses
+from iarnet.runtime.ssrf_guard import resolve_host_addresses
 
 PROBE_TIMEOUT_S = 5.0
 _PRIVATE_HINT = "Ask an administrator of the node to register it."
@@ -61,11 +61,9 @@ async def resolve_allowed_addresses(url: ResourceUrl, *, allows_local: bool) -> 
         InvalidUrl: An address is link-local or that of cloud metadata, or is private without `allows_local`.
         SourceError: The host cannot be resolved.
     """
-    addresses = await resolve_host_addresses(
+    return await resolve_host_addresses(
         url.host, url.port, allow_private=allows_local, hint=_PRIVATE_HINT, time_s=PROBE_TIMEOUT_S
     )
-    reject_metadata_addresses(url.host, addresses, "Use the address of the database or store itself.")
-    return addresses
 
 
 async def find_problem(url: ResourceUrl, *, allows_local: bool) -> str:

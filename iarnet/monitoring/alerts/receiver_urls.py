@@ -4,13 +4,12 @@ Apprise has services that run programs or use the desktop, and parameters that r
 by name. The errors here never repeat a part of a URL, which is a secret.
 """
 
-import ipaddress
 import re
 from contextlib import suppress
 from urllib.parse import unquote, urlsplit
 
 from iarnet.errors import InvalidUrl
-from iarnet.runtime.ssrf_guard import reject_metadata_addresses, reject_private_addresses
+from iarnet.runtime.ssrf_guard import FORBIDDEN_HINT, classify_address, describe_forbidden, parse_ip
 
 ALERTMANAGER_SCHEMES = {"alertmanager": "http", "alertmanagers": "https"}
 APPRISE_SCHEMES = frozenset(
@@ -65,18 +64,12 @@ def check_address(address: str, *, allows_private: bool) -> None:
         InvalidUrl: The address is not allowed.
         ValueError: It is no IP address.
     """
-    ipaddress.ip_address(address.partition("%")[0])
-    try:
-        reject_metadata_addresses("", (address,), "")
-    except InvalidUrl:
-        message = "The receiver has a link-local, cloud metadata, multicast or unspecified address."
-        raise InvalidUrl(message, where="url", hint="Use the address of the receiver's own server.") from None
-    try:
-        if not allows_private:
-            reject_private_addresses("", (address,))
-    except InvalidUrl:
+    ip = parse_ip(address)
+    if kind := describe_forbidden(ip):
+        raise InvalidUrl(f"The receiver has {kind}.", where="url", hint=FORBIDDEN_HINT)
+    if not allows_private and classify_address(ip) != "public":
         message = "The receiver is in a private network or on the node's machine."
-        raise InvalidUrl(message, where="url", hint=_PRIVATE_HINT) from None
+        raise InvalidUrl(message, where="url", hint=_PRIVATE_HINT)
 
 
 def _check_alertmanager_url(url: str) -> None:

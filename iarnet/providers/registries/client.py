@@ -6,7 +6,6 @@ https://distribution.github.io/distribution/spec/auth/token/
 
 import asyncio
 import hashlib
-import ipaddress
 import json
 import re
 import ssl
@@ -18,7 +17,8 @@ from typing import Any
 
 import httpx
 
-from iarnet.errors import ImageUnavailable, InvalidUrl, ProviderError, SourceError
+from iarnet.config.sections import is_loopback
+from iarnet.errors import ImageUnavailable, ProviderError, SourceError
 from iarnet.models.image import can_execute, is_image_name
 from iarnet.models.project import DEFAULT_PROJECT
 from iarnet.models.registry import (
@@ -30,6 +30,7 @@ from iarnet.models.registry import (
     parse_image_reference,
 )
 from iarnet.providers.registries.credentials import RegistryCredentials, encode_basic_auth
+from iarnet.runtime.pinned_requests import stream_pinned
 from iarnet.runtime.ssrf_guard import NO_PRIVATE_HOSTS, HostAllowlist, resolve_host_addresses
 
 _MANIFEST_TYPES = (
@@ -115,10 +116,11 @@ class RegistryClient:
         self, registry: str, credential: RegistryCredential | None, *, trusted: bool
     ) -> AsyncIterator["_Session"]:
         tls = await asyncio.to_thread(self._load_tls_context)
+        limits = httpx.Limits(max_keepalive_connections=0)  # see `stream_pinned`
         try:
             async with (
                 asyncio.timeout(_TIMEOUT_S),
-                httpx.AsyncClient(verify=tls, timeout=_REQUEST_TIMEOUT_S, trust_env=False) as http,
+                httpx.AsyncClient(verify=tls, timeout=_REQUEST_TIMEOUT_S, limits=limits, trust_env=False) as http,
             ):
                 yield _Session(http, registry, credential, self._insecure, None if trusted else self.allowlist)
         except (httpx.HTTPError, TimeoutError, SourceError) as error:
@@ -147,7 +149,7 @@ class _Response:
 
 
 class _Session:
-    """The requests of one operation on one registry. `allowlist` is None if every host may be reached."""
+    """The requests of one operation on one registry. `allowlist` is None if every private host may be reached."""
 
     def __init__(
         self,
@@ -252,9 +254,9 @@ class _Session:
                 where=self._registry,
                 hint="Enable TLS on that host, or add it to builds.insecure_registries.",
             )
-        await self._require_allowed_host(url)
         accepted = {"Accept": ", ".join((*_MANIFEST_TYPES, "application/json")), "Accept-Encoding": "identity"}
-        async with self._http.stream("GET", url, headers={**accepted, **headers}) as response:
+        request = self._http.build_request("GET", url, headers={**accepted, **headers})
+        async with stream_pinned(self._http, request, await self._resolve(url)) as response:
             body = bytearray()
             async for chunk in response.aiter_raw():
                 body += chunk
@@ -262,17 +264,14 @@ class _Session:
                     raise ValueError("the response is too large")
             return _Response(response.status_code, response.headers, bytes(body))
 
-    async def _require_allowed_host(self, url: httpx.URL) -> None:
-        port = url.port or (443 if url.scheme == "https" else 80)
-        if self._allowlist is None or self._allowlist.allows(url.host, port):
-            return
-        try:
-            await resolve_host_addresses(url.host, port, allow_private=False)
-        except InvalidUrl as error:
-            raise InvalidUrl(error.message, where=url.host, hint=self._allowlist.hint(url.host, port)) from None
+    async def _resolve(self, url: httpx.URL) -> tuple[str, ...]:
+        host, port = url.raw_host.decode(), url.port or (443 if url.scheme == "https" else 80)
+        is_allowed = self._allowlist is None or self._allowlist.allows(host, port)
+        hint = NO_PRIVATE_HOSTS.hint(host, port)
+        return await resolve_host_addresses(host, port, allow_private=is_allowed, hint=hint)
 
     def _may_use_http(self, url: httpx.URL) -> bool:
-        is_local = _is_loopback(url.host) and _is_loopback(self._base.host)
+        is_local = is_loopback(url.host) and is_loopback(self._base.host)
         return is_local or self._insecure.allows(url.host, url.port or 80)
 
 
@@ -306,13 +305,6 @@ def _get_digest(descriptor: Mapping[str, Any]) -> str:
     if not _DIGEST.fullmatch(descriptor["digest"]):
         raise ValueError("the digest is malformed")
     return str(descriptor["digest"])
-
-
-def _is_loopback(host: str) -> bool:
-    try:
-        return ipaddress.ip_address(host).is_loopback
-    except ValueError:
-        return host == "localhost"
 
 
 def _unreachable_error(registry: str, reason: str) -> ProviderError:

@@ -4,6 +4,7 @@ from collections.abc import Callable
 from datetime import datetime, timedelta
 from pathlib import Path
 from typing import Any, NoReturn, TypeVar
+from urllib.parse import urlsplit
 
 import requests
 from acme import challenges, errors, messages
@@ -11,8 +12,17 @@ from acme.client import ClientNetwork, ClientV2
 from josepy.errors import Error as JoseError
 from josepy.jwa import ES256
 from josepy.jwk import JWKEC
+from requests.adapters import HTTPAdapter
 
-from iarnet.errors import AuthorityError, AuthorityRefused, AuthorityUnavailable, InvalidConfig, RateLimited
+from iarnet.errors import (
+    AuthorityError,
+    AuthorityRefused,
+    AuthorityUnavailable,
+    InvalidConfig,
+    InvalidUrl,
+    RateLimited,
+)
+from iarnet.runtime.ssrf_guard import require_allowed_tls_host
 
 _NONCE_RETRIES = 3
 _POLL_DURATION = timedelta(seconds=1.2)
@@ -39,6 +49,20 @@ class _NonceRetryingNetwork(ClientNetwork):
         return super().post(*args, **kwargs)
 
 
+class _CheckingAdapter(HTTPAdapter):
+    """Applies the address policy to every URL that the server names, also in a redirect."""
+
+    def send(self, request: requests.PreparedRequest, *args: Any, **kwargs: Any) -> requests.Response:
+        url = urlsplit(request.url or "")
+        if url.scheme != "https":  # RFC 8555, 6.1
+            raise requests.RequestException("it names a URL without HTTPS")
+        try:
+            require_allowed_tls_host(url.hostname or "")
+        except InvalidUrl as error:
+            raise requests.RequestException(f"the address of {error.where} is not allowed") from error
+        return super().send(request, *args, **kwargs)
+
+
 class AcmeSession:
     """A session with an ACME server under the account `key`.
 
@@ -50,6 +74,8 @@ class AcmeSession:
         self._key = key
         verify: Any = str(ca_bundle) if ca_bundle else True  # `acme` declares bool, but `requests` accepts a path
         self._net = _NonceRetryingNetwork(key, None, ES256, verify, "iarnet", request_timeout_s)
+        for prefix in ("http://", "https://"):
+            self._net.session.mount(prefix, _CheckingAdapter())
         self._net.session.hooks["response"].append(self._record_retry_after)
         self._retry_after_s = _DEFAULT_RETRY_AFTER_S
         self._client: ClientV2 | None = None

@@ -1,26 +1,25 @@
-"""The policy for the addresses that the service gateway connects to (decision 0187).
+"""The addresses that the service gateway connects to: `ssrf_guard`, and the node's own ports (decision 0187).
 
 The gateway gets IP addresses, never names, so a name that later resolves to a forbidden address gains nothing.
 """
 
 import asyncio
 import ipaddress
-import socket
 import time
 from collections.abc import Callable, Collection, Iterable
 from dataclasses import dataclass, field
 from typing import Literal
 
-import psutil
-
 from iarnet.errors import IarnetError, InvalidUrl
 from iarnet.models.service_registry import Origin
 from iarnet.runtime.ssrf_guard import (
+    FORBIDDEN_HINT,
     IpAddress,
-    extract_embedded_ipv4,
-    is_metadata_address,
-    is_public_address,
-    resolve_host_addresses,
+    classify_address,
+    describe_forbidden,
+    list_own_addresses,
+    look_up_host,
+    parse_ip,
 )
 
 Reach = Literal["public", "private", "machine", "application"]
@@ -31,7 +30,6 @@ RESOLVE_TIMEOUT_S = 5.0
 _CONCURRENT_LOOKUPS = 4
 _MAX_ADDRESSES = 8
 _FORGET_AFTER_S = 600.0
-_THIS_NETWORK = ipaddress.ip_network("0.0.0.0/8")
 _ADMINISTRATOR_HINT = "Ask an administrator of the node to register it"
 
 
@@ -100,46 +98,42 @@ class AddressPolicy:
             hint = "Check the URL and the node's DNS configuration."
             raise InvalidUrl(f"Cannot resolve host {origin.host}.", where=str(origin), hint=hint)
         for address in addresses:
-            if refusal := self._find_refusal(_parse_address(address), origin.port, reach):
+            if refusal := self._find_refusal(parse_ip(address), origin.port, reach):
                 raise InvalidUrl(f"{origin} {refusal[0]}.", where=str(origin), hint=refusal[1])
         return addresses[:_MAX_ADDRESSES]
 
     def _find_refusal(self, address: IpAddress, port: int, reach: Reach) -> tuple[str, str] | None:
         """Return why an address is refused, and the next step."""
-        hint = "Use the address of the service's own server."
-        if address.is_link_local or is_metadata_address(address):
-            return "is a link-local or cloud metadata address", hint
-        if address.is_unspecified or address.is_multicast or address in _THIS_NETWORK:
-            return "is not the address of a server", hint
+        if kind := describe_forbidden(address):
+            return f"is {kind}", FORBIDDEN_HINT
         if any(address in network for network in self._app_networks):
             hint = "Components are registered automatically, as APP.COMPONENT."
             return None if reach == "application" else ("is in the network of an application", hint)
         if reach == "application":
             return None
-        is_local = self._is_local(address)
+        scope = classify_address(address, self._own_addresses)
+        is_local = scope == "machine"
         if is_local and reach != "machine":
             return "is on the node's own machine", f"{_ADMINISTRATOR_HINT}."
         if (is_local and port in self._own_ports) or self._is_own_server(address, port):
-            return "is a port of the node itself, of Temporal or of the node's database", hint
-        if reach == "public" and not (is_public_address(address) or any(address in x for x in self._allowed)):
+            return "is a port of the node itself, of Temporal or of the node's database", FORBIDDEN_HINT
+        if reach == "public" and not (scope == "public" or any(address in x for x in self._allowed)):
             return "is in a private network", f"{_ADMINISTRATOR_HINT}, or to set service_gateway.allowed_networks."
         return None
 
     def _is_own_server(self, address: IpAddress, port: int) -> bool:
         hosts = (host for host, own_port in self._rules.own_servers if own_port == port)
-        found = (_parse_address(each) for host in hosts for each in self._get_resolved(host))
+        found = (parse_ip(each) for host in hosts for each in self._get_resolved(host))
         return any(each == address or (self._is_local(each) and self._is_local(address)) for each in found)
 
     def _is_local(self, address: IpAddress) -> bool:
-        return address.is_loopback or address in self._own_addresses
+        return classify_address(address, self._own_addresses) == "machine"
 
     def _get_resolved(self, host: str) -> tuple[str, ...]:
         return self._lookups[host].addresses if host in self._lookups else ()
 
     def _read_machine(self) -> tuple[Collection[int], frozenset[IpAddress]]:
-        found = (each for interface in psutil.net_if_addrs().values() for each in interface)
-        addresses = (each.address for each in found if each.family in (socket.AF_INET, socket.AF_INET6))
-        return self._rules.list_own_ports(), frozenset(map(_parse_address, addresses))
+        return self._rules.list_own_ports(), list_own_addresses()
 
     def _start_lookup(self, host: str, now: float) -> _Lookup:
         lookup = self._lookups.setdefault(host, _Lookup())
@@ -151,14 +145,9 @@ class AddressPolicy:
         try:
             # Lookups share the event loop's threads with the rest of the node.
             async with self._slots:
-                found = await resolve_host_addresses(host, 0, allow_private=True, time_s=RESOLVE_TIMEOUT_S)
+                found = await look_up_host(host, 0, RESOLVE_TIMEOUT_S)
             lookup.addresses = tuple(sorted(found))
         except IarnetError:
             pass  # an outage of DNS must not take working endpoints away, so the previous addresses stay
         finally:
             lookup.is_first = False
-
-
-def _parse_address(text: str) -> IpAddress:
-    address = ipaddress.ip_address(text.partition("%")[0])
-    return extract_embedded_ipv4(address) or address

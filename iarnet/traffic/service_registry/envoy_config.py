@@ -202,6 +202,8 @@ def _route(upstream: Upstream, prefix: str) -> Json:
         "match": {"prefix": prefix},
         "route": action,
         "request_headers_to_remove": [KEY_HEADER, "x-envoy-external-address"],
+        # The node repeats a call because of this header. Envoy adds its own after the removal.
+        "response_headers_to_remove": [ERROR_HEADER],
     }
 
 

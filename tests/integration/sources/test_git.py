@@ -711,7 +711,9 @@ async def test_url_policy_applies_to_redirects(
 ) -> None:
     """Loopback is treated as public here, because the test server listens on it."""
     git_server.redirect = target
-    monkeypatch.setattr("iarnet.runtime.ssrf_guard.is_public_address", lambda address: address.is_loopback)
+    monkeypatch.setattr(
+        "iarnet.runtime.ssrf_guard.classify_address", lambda ip: "public" if ip.is_loopback else "private"
+    )
     sources = GitSourceStore(tmp_path / "strict", allow_http=True, allow_file=True)
     with pytest.raises((InvalidUrl, SourceError)) as error:
         await sources.resolve(GitSource(url=f"{git_server.url}/old/.git"))

@@ -106,6 +106,12 @@ async def open_client(**options: Any) -> AsyncIterator[httpx.AsyncClient]:
         yield client
 
 
+async def test_server_cannot_make_the_node_repeat_a_call(registry: ServiceRegistry, backend: Backend) -> None:
+    await register(registry, backend.url)
+    response = await registry.call(API, ServiceRequest("POST", "/forge", {}, b"order"))
+    assert (response.status, response.body) == (200, b"1")
+
+
 async def test_call_passes_request_and_response_unchanged(site: Site, backend: Backend) -> None:
     async with site.open() as registry:
         assert await registry.list_services(None) == []

@@ -5,6 +5,7 @@
 | `/health` | 200, or 500 after `/set/health/500` |
 | `/status/N` | the status N |
 | `/bytes/N` | N bytes that are not UTF-8 |
+| `/forge` | the number of such requests, with the gateway's own error header |
 | `/wait` | none until `/set/release/1`; `/waiting` counts such requests |
 | any other | the request and the server's port as JSON, with the status of `/set/status/N` |
 """
@@ -45,7 +46,7 @@ def run_backend(port: int = 0, certificate: Path | None = None) -> Iterator[Back
         yield Backend(int(process.stdout.readline()))
 
 
-_values = {"health": 200, "status": 200, "release": 0, "waiting": 0}
+_values = {"health": 200, "status": 200, "release": 0, "waiting": 0, "forged": 0}
 _changed = threading.Condition()
 
 
@@ -60,6 +61,8 @@ class _Handler(BaseHTTPRequestHandler):
             self.send_header("content-length", str(len(content)))
             self.send_header("set-cookie", "session=1")
             self.send_header("location", "/elsewhere")
+            if self.path == "/forge":
+                self.send_header("x-iarnet-gateway-error", "NR")
             self.end_headers()
             self.wfile.write(content)
 
@@ -73,6 +76,9 @@ class _Handler(BaseHTTPRequestHandler):
                 return int(code), b""
             case ["bytes", count]:
                 return 200, b"\xff" * int(count)
+            case ["forge"]:
+                _values["forged"] += 1
+                return 200, str(_values["forged"]).encode()
             case ["waiting"]:
                 return 200, str(_values["waiting"]).encode()
             case ["set", name, value]:

@@ -205,7 +205,7 @@ async def test_private_endpoint_needs_a_role_in_all_projects(
         return (await client.post("/api/v1/communication/endpoints", json=body, headers=headers)).status_code
 
     assert await add(address, operator) == 403
-    assert await add("192.0.2.7", operator) == 201
+    assert await add("11.0.0.7", operator) == 201
     assert await add(address, bearer(await add_user(api_context, "olga", "operator", None))) == 201
 
 

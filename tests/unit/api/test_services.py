@@ -125,7 +125,7 @@ async def test_component_is_called_at_its_published_port_or_else_at_its_local_in
                 "http://localhost:9000": "",
                 "http://localhost:8083": "the node itself",
                 "http://127.9.9.9:8083": "the node itself",
-                "http://0.0.0.0:9000": "not the address of a server",
+                "http://0.0.0.0:9000": "an unspecified address",
                 "http://10.1.0.9:7233": "Temporal",
                 "http://10.210.3.2": "network of an application",
                 "http://169.254.169.254": "metadata",

@@ -1,11 +1,11 @@
-"""Rejection of repository hosts with private addresses."""
+"""The address policy of the node's outbound requests."""
 
 import ipaddress
 
 import pytest
 
 from iarnet.errors import InvalidUrl, SourceError
-from iarnet.runtime.ssrf_guard import is_public_address, reject_private_addresses, resolve_host_addresses
+from iarnet.runtime.ssrf_guard import classify_address, require_allowed_addresses, resolve_host_addresses
 
 
 @pytest.mark.parametrize(
@@ -15,22 +15,22 @@ from iarnet.runtime.ssrf_guard import is_public_address, reject_private_addresse
      "::ffff:10.0.0.1", "64:ff9b::7f00:1", "64:ff9b::a00:1", "2002:7f00:1::", "2002:c0a8:101::1"],
 )  # fmt: skip
 def test_private_addresses(address: str) -> None:
-    assert not is_public_address(ipaddress.ip_address(address))
+    assert classify_address(ipaddress.ip_address(address)) != "public"
 
 
 @pytest.mark.parametrize(
     "address", ["1.1.1.1", "140.82.121.4", "2606:4700::1111", "::ffff:1.1.1.1", "64:ff9b::101:101"]
 )
 def test_public_addresses(address: str) -> None:
-    assert is_public_address(ipaddress.ip_address(address))
+    assert classify_address(ipaddress.ip_address(address)) == "public"
 
 
 def test_rejects_host_with_any_private_address() -> None:
-    reject_private_addresses("h", ("1.1.1.1", "2606:4700::1111"))
+    require_allowed_addresses("h", ("1.1.1.1", "2606:4700::1111"), allow_private=False)
     with pytest.raises(InvalidUrl):
-        reject_private_addresses("h", ("1.1.1.1", "10.0.0.1"))
+        require_allowed_addresses("h", ("1.1.1.1", "10.0.0.1"), allow_private=False)
     with pytest.raises(InvalidUrl):
-        reject_private_addresses("h", ("fe80::1%eth0",))
+        require_allowed_addresses("h", ("fe80::1%eth0",), allow_private=False)
 
 
 async def test_resolves_and_checks_hosts() -> None:
@@ -41,3 +41,12 @@ async def test_resolves_and_checks_hosts() -> None:
         with pytest.raises(SourceError) as error:
             await resolve_host_addresses(host, 443, allow_private=False)
         assert error.value.retryable
+
+
+@pytest.mark.parametrize("allow_private", [False, True])
+@pytest.mark.parametrize(
+    "host", ["169.254.169.254", "0xa9fea9fe", "168.63.129.16", "fd00:ec2::254", "fe80::a9fe:a9fe"]
+)
+async def test_nobody_may_name_a_metadata_address(host: str, allow_private: bool) -> None:
+    with pytest.raises(InvalidUrl, match="metadata"):
+        await resolve_host_addresses(host, 80, allow_private=allow_private)

@@ -10,6 +10,7 @@ from contextlib import ExitStack
 from dataclasses import dataclass, field
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
+from typing import Any
 
 import pytest
 
@@ -142,3 +143,24 @@ async def test_trusts_a_private_ca_only_if_it_is_configured(
         await RegistryClient(credentials).verify_credential(credential)
     assert "builds.registry_ca_bundle" in raised.value.hint
     await RegistryClient(credentials, ca_bundle=tmp_path / "ca.pem").verify_credential(credential)
+
+
+async def test_connects_to_the_address_that_was_checked(
+    serve: Callable[..., Server], credentials: RegistryCredentials, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The first answer counts as public here. Every later one is the private server's address."""
+    registry, private = serve(), serve()
+    answers, resolve = ["127.0.0.2"], socket.getaddrinfo
+
+    def rebind(host: str | bytes, *rest: Any, **options: Any) -> Any:
+        if host in ("blobs.test", b"blobs.test"):
+            host = answers.pop() if answers else "127.0.0.1"
+        return resolve(host, *rest, **options)
+
+    monkeypatch.setattr(socket, "getaddrinfo", rebind)
+    monkeypatch.setattr("iarnet.runtime.ssrf_guard.classify_address", lambda _: "public")
+    location = f"http://{private.address.replace('127.0.0.1', 'blobs.test')}/"
+    registry.routes["/v2/web/manifests/1"] = (307, {"Location": location}, b"")
+    with pytest.raises(ProviderError, match="unreachable"):
+        await RegistryClient(credentials).describe_image(f"{registry.address}/web:1", "amd64")
+    assert (answers, private.seen) == ([], [])
