@@ -70,6 +70,7 @@ from iarnet.config.telemetry import TelemetrySettings
 from iarnet.config.volumes import VolumeSettings
 from iarnet.errors import InvalidConfig
 from iarnet.models.base import Value
+from iarnet.models.egress import EgressSettings
 from iarnet.models.quantity import Millis, format_milli_units, format_size
 from iarnet.models.scheduler import NodeLocation, PlacementContext, ProviderAttributes
 from iarnet.models.service_registry import ExternalServiceName, ServiceDeclaration
@@ -151,6 +152,7 @@ class Settings(Value):
     kubernetes: KubernetesSettings = KubernetesSettings()
     gateway: GatewaySettings = GatewaySettings()
     service_gateway: ServiceGatewaySettings = ServiceGatewaySettings()
+    egress: EgressSettings = EgressSettings()
     analysis: AnalysisSettings = AnalysisSettings()
     builds: BuildSettings = BuildSettings()
     git: GitSettings = GitSettings()

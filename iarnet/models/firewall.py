@@ -1,7 +1,7 @@
 """Firewall rules of applications, and what a provider has applied of them (decision 0169)."""
 
 from collections.abc import Iterable, Sequence
-from ipaddress import IPv4Address, ip_interface
+from ipaddress import IPv4Address, IPv4Network, ip_interface
 from typing import Annotated, Literal, Self
 
 from pydantic import AfterValidator, Field, model_validator
@@ -21,7 +21,8 @@ MAX_RULES = 100
 MAX_SOURCES = 100
 MAX_EGRESS_DESTINATIONS = 400
 MAX_EGRESS_UDP_PORTS = 100
-"""Together, these two keep the egress filter within the kernel's limit of 4,096 instructions."""
+MAX_EGRESS_NETWORKS = 16
+"""Together, these keep the egress filter within the kernel's limit of 4,096 instructions."""
 
 _Port = Annotated[int, Field(ge=1, le=65535), STRICT_NUMBER]
 
@@ -123,7 +124,7 @@ class AppLink(Value):
 
 
 class EgressDestination(Value):
-    """A listener of the gateway in an application's network."""
+    """A listener of the gateway in an application's network, or the server of a bound resource."""
 
     address: IPv4Address
     port: _Port
@@ -133,11 +134,14 @@ class EgressDestination(Value):
 class EgressPolicy(Value):
     """The exceptions to an application's denied egress, besides TCP responses to the host.
 
-    `udp_ports` are the instances' ports from which they may answer the gateway's datagrams.
+    `udp_ports` are the instances' ports from which they may answer the gateway's datagrams. The policy of a
+    preview has `allows_public`, which opens public addresses, DNS and the private `networks`.
     """
 
     destinations: tuple[EgressDestination, ...] = Field(default=(), max_length=MAX_EGRESS_DESTINATIONS)
     udp_ports: tuple[_Port, ...] = Field(default=(), max_length=MAX_EGRESS_UDP_PORTS)
+    allows_public: bool = False
+    networks: tuple[IPv4Network, ...] = Field(default=(), max_length=MAX_EGRESS_NETWORKS)
 
 
 class FirewallState(Value):

@@ -98,6 +98,11 @@ class ProviderCapabilities(Value):
     fencing: Literal["strong", "node", "none"] = "node"
 
     @property
+    def filters_egress(self) -> bool:
+        """Whether it keeps containers from metadata addresses, and previews from private networks."""
+        return "deny-egress" in self.firewall
+
+    @property
     def networking(self) -> NetworkingKind:
         """How the provider's instances reach each other and are published."""
         if self.native_services:

@@ -68,6 +68,15 @@ def unmatched_rule_notes(rules: Iterable[FirewallRule], components: Sequence[Com
             yield f"{WARNING_PREFIX}the firewall rule {rule.id} matches no port, so it has no effect"
 
 
+def unfiltered_egress_notes(provider: ProviderInfo, *, is_preview: bool, is_new: bool) -> Iterator[str]:
+    """Yield a warning if a provider cannot filter egress: always for a preview, else if it `is_new` to the app."""
+    if provider.capabilities.filters_egress or provider.type == "memory" or not (is_preview or is_new):
+        return
+    targets = "private networks and cloud metadata addresses" if is_preview else "cloud metadata addresses"
+    reason = _describe_missing_capability("deny-egress", provider)
+    yield f"{WARNING_PREFIX}instances on {provider.id} may reach {targets}: {reason}"
+
+
 def _leads_to(domain: Domain, rule: FirewallRule) -> bool:
     return rule.component in (None, domain.component) and (not domain.port or rule.port in (None, domain.port))
 

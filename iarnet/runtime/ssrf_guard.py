@@ -36,6 +36,15 @@ METADATA_NETWORKS = tuple(
 )
 """The addresses at which clouds serve instance metadata and credentials."""
 
+PRIVATE_NETWORKS = tuple(
+    ipaddress.ip_network(network)
+    for network in (
+        *("10.0.0.0/8", "100.64.0.0/10", "127.0.0.0/8", "172.16.0.0/12", "192.0.0.0/24", "192.168.0.0/16"),
+        *("198.18.0.0/15", "224.0.0.0/3", "64:ff9b::/32", "fc00::/6"),
+    )
+)
+"""The ranges that sites use internally (RFC 6890), with multicast and NAT64, as a list for packet filters."""
+
 _NAT64 = ipaddress.IPv6Network("64:ff9b::/96")
 _THIS_NETWORK = ipaddress.IPv4Network("0.0.0.0/8")
 _BROADCAST = ipaddress.IPv4Address("255.255.255.255")

@@ -13,6 +13,8 @@ from iarnet.providers.builds.docker import DockerBuilder
 from iarnet.providers.builds.limits import BuildLimiter
 from iarnet.providers.builds.peer import PeerBuilder
 from iarnet.providers.builds.pool import BuildEngine, BuilderPool
+from iarnet.providers.docker.gateway_container import DEFAULT_BASE_IMAGE
+from iarnet.providers.docker.metadata_filter import BuildFilters
 from iarnet.providers.docker.provider import DockerProvider
 from iarnet.providers.docker_engine.client import EngineAddress
 from iarnet.providers.docker_engine.registries import PullCheck
@@ -87,6 +89,7 @@ def create_builder(
         check_pull=check_pull,
         frontends=builds.frontends,
         network=builds.network,
+        filters=BuildFilters(settings.egress, settings.gateway.image or DEFAULT_BASE_IMAGE),
         args=builds.args,
         base_images=builds.base_images,
         ca_bundle=builds.ca_bundle,
@@ -147,6 +150,7 @@ def register_build_methods(
             create_downloader(settings),
             clock=clock,
             network="none" if builds.network == "none" else "",
+            filters=BuildFilters(settings.egress.for_borrowers, settings.gateway.image or DEFAULT_BASE_IMAGE),
             args=build.args,
             base_images=build.base_images,
             ca_bundle=builds.ca_bundle,

@@ -86,6 +86,7 @@ class NodeClusters:
                 secrets=self.secrets,
                 options=options,
                 images=images,
+                egress=self.settings.egress,
                 gateway_architecture=_select_gateway_architecture(
                     self.settings, has_registry=images.delivery != "none"
                 ),

@@ -155,6 +155,7 @@ def _build_docker_options(settings: Settings, secrets: SecretStore) -> DockerOpt
         gateway_image=get_gateway_image(settings),
         allowlist=HostAllowlist(settings.builds.allowed_hosts),
         credentials=RegistryCredentials(secrets).find,
+        egress=settings.egress,
         region=settings.agent.region,
         supported_models=settings.agent.supported_models,
         datacenter=settings.agent.datacenter,

@@ -116,7 +116,9 @@ async def open_node_adapters(
         tasks=tasks,
         groups=groups,
         watches=watches,
-        firewall=FirewallController(store, providers, local.gateways, local_id, watches.start_change),
+        firewall=FirewallController(
+            store, providers, local.gateways, local_id, watches.start_change, settings.egress
+        ),
         select_node=select_node,
     )
 

@@ -26,7 +26,12 @@ from iarnet.models.provider import NetworkingKind, ProviderCapabilities
 from iarnet.models.traffic import PENDING_PUBLIC_HOST
 from iarnet.planning.bindings import GetServiceHost, insert_addresses, map_addresses
 from iarnet.planning.desired_state import build_instance_specs
-from iarnet.planning.firewall import build_obstacle_error, find_rule_obstacle, unmatched_rule_notes
+from iarnet.planning.firewall import (
+    build_obstacle_error,
+    find_rule_obstacle,
+    unfiltered_egress_notes,
+    unmatched_rule_notes,
+)
 from iarnet.planning.gateway_ports import (
     GatewayPortsDiff,
     add_gateway_listener_operations,
@@ -312,6 +317,9 @@ class NetworkPlanner:
         notes += [note for plan in plans.values() for note in plan.notes]
         for id, plan in plans.items():
             running = _list_running_specs(request.snapshot, id)
+            if plan.specs and id in request.snapshot.active:
+                info, is_preview = request.snapshot.states[id].info, request.snapshot.is_preview
+                notes += unfiltered_egress_notes(info, is_preview=is_preview, is_new=not running)
             stale |= find_components_with_stale_addresses(running, plan.specs, request.revision.components)
             if request.is_split:
                 local = request.components_by_provider[id]

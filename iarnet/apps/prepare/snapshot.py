@@ -15,6 +15,7 @@ from iarnet.models.volume import VolumeRecord
 from iarnet.models.volume_helper import is_volume_helper
 from iarnet.models.workload import is_job_instance
 from iarnet.providers.base import Provider, Providers
+from iarnet.providers.egress_rules import is_preview
 from iarnet.scheduling.placement.aliases import list_provider_aliases
 from iarnet.store.base import Store
 from iarnet.traffic.published_ports import load_entry_providers
@@ -56,6 +57,7 @@ class AppStateSnapshot:
     suspended: frozenset[str] = frozenset()
     routes: tuple[Route, ...] = ()
     firewall_rules: tuple[FirewallRule, ...] = ()
+    is_preview: bool = False
     volumes: tuple[VolumeRecord, ...] = ()
     specs: tuple[InstanceSpec, ...] = ()
     used: frozenset[str] = frozenset()
@@ -134,6 +136,7 @@ async def load_app_snapshot(store: Store, providers: Providers, owner: str, name
         suspended=frozenset(e.instance for e in endpoints if e.state == "suspended"),
         routes=tuple(routes),
         firewall_rules=tuple(await store.firewall.list_rules(name)),
+        is_preview=await is_preview(store, name),
         volumes=tuple(volumes),
         specs=tuple(s for s, i in zip(specs, actual, strict=True) if s and (s.kind, i.state) != ("job", "exited")),
         used=frozenset(used),

@@ -15,6 +15,7 @@ from urllib.parse import urlsplit
 import httpx
 
 from iarnet.cli.doctor.devices import check_devices
+from iarnet.cli.doctor.egress import check_engine_egress
 from iarnet.cli.doctor.firewall import check_firewall
 from iarnet.cli.doctor.result import CHECK_TIMEOUT_S, DoctorCheckContext, DoctorCheckResult
 from iarnet.errors import IarnetError, InvalidConfig, PrerequisiteMissing
@@ -99,6 +100,7 @@ def _check_engine(machine: DoctorCheckContext, engine: httpx.Client, address: st
     if network_check.state != "fail" and machine.settings.gateway.enabled and is_local:
         yield check_firewall(engine, machine.settings.docker.network_pool, networks)
     yield _check_build_limits(machine, address, info)
+    yield from check_engine_egress(machine.settings, info)
     yield _check_clock(machine, info)
     yield from check_devices(machine, info, is_local=address.startswith("unix:"))
 

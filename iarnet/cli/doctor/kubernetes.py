@@ -4,6 +4,7 @@ import asyncio
 from collections.abc import Iterator
 from contextlib import aclosing
 
+from iarnet.cli.doctor.egress import check_cluster_egress
 from iarnet.cli.doctor.result import DoctorCheckContext, DoctorCheckResult
 from iarnet.config.kubernetes import KubernetesSettings
 from iarnet.errors import IarnetError
@@ -38,6 +39,8 @@ def check_cluster(machine: DoctorCheckContext) -> Iterator[DoctorCheckResult]:
     if result.state == "fail" and environment.falls_back_to_docker:
         result = result.model_copy(update={"fix": f"{result.fix} Until then, the node looks for a Docker engine."})
     yield result
+    if result.state != "fail":
+        yield from check_cluster_egress(settings)
 
 
 async def _check_access(settings: KubernetesSettings, service_account: ServiceAccount | None) -> DoctorCheckResult:

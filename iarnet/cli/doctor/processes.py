@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator
 
+from iarnet.cli.doctor.egress import check_host_egress
 from iarnet.cli.doctor.result import DoctorCheckContext, DoctorCheckResult
 from iarnet.errors import PrerequisiteMissing
 from iarnet.providers.process.isolation import detect_isolation
@@ -22,3 +23,5 @@ def check_processes(machine: DoctorCheckContext) -> Iterator[DoctorCheckResult]:
         return
     fix = isolation.sandbox_hint or ("" if isolation.cgroups else _CGROUP_FIX)
     yield DoctorCheckResult(name=_NAME, state="warn" if fix else "ok", message=str(isolation), fix=fix)
+    if machine.settings.tasks.process.network:
+        yield from check_host_egress(_NAME, "tasks.process.network", isolation.cgroups)

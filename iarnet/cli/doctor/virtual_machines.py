@@ -2,8 +2,10 @@
 
 from collections.abc import Iterator
 
+from iarnet.cli.doctor.egress import check_host_egress
 from iarnet.cli.doctor.result import DoctorCheckContext, DoctorCheckResult
 from iarnet.errors import PrerequisiteMissing
+from iarnet.providers.host.cgroups import find_cgroups
 from iarnet.providers.qemu.installation import KVM_HINT, inspect_installation
 
 
@@ -26,3 +28,5 @@ def check_virtual_machines(machine: DoctorCheckContext) -> Iterator[DoctorCheckR
         yield DoctorCheckResult(name=name, state="warn", message=message, fix=KVM_HINT)
     else:
         yield DoctorCheckResult(name=name, state="ok", message=message)
+    if vm.network:
+        yield from check_host_egress(name, "tasks.vm.network", find_cgroups())

@@ -4,7 +4,7 @@ import asyncio
 import tempfile
 import time
 from collections.abc import AsyncGenerator, AsyncIterator, Callable, Collection, Mapping, Sequence
-from contextlib import aclosing, asynccontextmanager, nullcontext, suppress
+from contextlib import AbstractAsyncContextManager, aclosing, asynccontextmanager, nullcontext, suppress
 from dataclasses import replace
 from datetime import datetime
 from pathlib import Path
@@ -38,6 +38,7 @@ from iarnet.providers.builds.image_resolution import ImageResolver
 from iarnet.providers.builds.image_tags import downloads_image_name, name_built_image
 from iarnet.providers.builds.inputs import BuildInputs, open_build_inputs, split_overlay_build
 from iarnet.providers.builds.limits import BuildLimiter
+from iarnet.providers.docker.metadata_filter import BuildFilters
 from iarnet.providers.docker_engine.client import EngineAddress, connect_docker_engine
 from iarnet.providers.docker_engine.image_ownership import (
     APP_LABEL,
@@ -91,6 +92,7 @@ class DockerBuilder:
         check_pull: Checks the base images that the engine has already pulled.
         frontends: Allowed Dockerfile frontends besides Docker's own.
         network: Network mode of the build steps.
+        filters: Keeps the steps on the default bridge from metadata addresses.
         args: Build arguments, passed to the Dockerfiles that declare them.
         base_images: Base image overrides; see `override_base_image`.
         ca_bundle: Copied to /etc/ssl/certs/iarnet-ca.pem in every stage, with build-time variables that point common
@@ -117,6 +119,7 @@ class DockerBuilder:
         check_pull: PullCheck = allow_any_pull,
         frontends: Collection[str] = (),
         network: str = "",
+        filters: BuildFilters | None = None,
         args: Mapping[str, str] | None = None,
         base_images: Mapping[str, str] | None = None,
         ca_bundle: Path | None = None,
@@ -138,6 +141,7 @@ class DockerBuilder:
         self._min_free_bytes, self._data_dir, self._limiter = min_free_bytes, data_dir, limiter
         self._ca_bundle, self._proxy, self._timeout_s = ca_bundle, proxy, timeout_s
         self._get_redactor = get_redactor
+        self._filters = filters
         self._locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
 
     def image_name_for(self, app: str, tree: SourceTree, build: BuildSpec) -> str:
@@ -296,7 +300,11 @@ class DockerBuilder:
         limiting = self._limiter.enforce(log) if self._limiter else nullcontext()
         with tempfile.TemporaryFile() as context:
             await self._write_context(request, dockerfile, inputs, context)
-            async with self._downloads_image(request, dockerfile.downloads, log), limiting as limits:
+            async with (
+                self._downloads_image(request, dockerfile.downloads, log),
+                self._filter_steps(request, log),
+                limiting as limits,
+            ):
                 try:
                     await run_build(
                         self._address, context, log.add_message, **self._build_options(request, dockerfile)
@@ -339,6 +347,15 @@ class DockerBuilder:
             with suppress(IarnetError):
                 async with connect_docker_engine(self._address) as engine:
                     await engine.call(lambda c: c.remove_image(name))
+
+    def _filter_steps(self, request: BuildRequest, log: BuildLog) -> AbstractAsyncContextManager[None]:
+        if self._network or not self._filters:
+            return nullcontext()
+
+        def warn(text: str) -> None:
+            log.add_message({"stream": f"Warning: {text}\n"})
+
+        return self._filters.protect(self._address, self._owner, self._get_tag(request.image), warn)
 
     def _build_options(self, request: BuildRequest, dockerfile: AdaptedDockerfile) -> dict[str, Any]:
         args = {k: v for k, v in self._args.items() if k in dockerfile.declared} | request.build.args

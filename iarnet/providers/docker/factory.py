@@ -7,6 +7,7 @@ from urllib.parse import urlsplit
 
 from iarnet.config.devices import DeviceSettings
 from iarnet.errors import InvalidInput
+from iarnet.models.egress import DEFAULT_EGRESS, EgressSettings
 from iarnet.models.provider import LOCAL_PROVIDER_ID, ProviderInfo, ProviderRegistration
 from iarnet.models.scheduler import ProviderAttributes
 from iarnet.providers.base import SecretReader
@@ -47,6 +48,8 @@ class DockerOptions:
     """The private registries from which applications' images may be pulled."""
     credentials: CredentialLookup = find_no_credential
     """Finds the stored credentials of registries."""
+    egress: EgressSettings = DEFAULT_EGRESS
+    """The metadata addresses that instances may reach."""
     region: str = ""
     """The node's region, which placement constraints can require."""
     datacenter: str = ""
@@ -152,6 +155,7 @@ class DockerProviderFactory:
             allowlist=self._options.allowlist,
             credentials=self._options.credentials,
             route_image=self._options.gateway_image.image if self._options.gateway_image else DEFAULT_BASE_IMAGE,
+            egress=self._options.egress,
             devices=devices,
         )
 

@@ -33,7 +33,7 @@ class NetlinkChange(NamedTuple):
 
     Attributes:
         purpose: Completes "Cannot" in an error message.
-        interface: A name that exists only in the intended network namespace. On a host, that is a bridge.
+        interface: Its name. On a host, it is a bridge.
         requests: Sent in order, until one is refused.
         target_index: The index that the requests refer to, if not that of `interface`.
         result_file: A file in `/proc` or `/sys` whose content in that namespace is returned.
@@ -71,15 +71,22 @@ class NetlinkClient:
         self._owner = owner
         self._image = image
 
-    async def apply_on_host(self, helper: str, change: NetlinkChange) -> str:
+    async def apply_on_host(self, helper: str, change: NetlinkChange, *, may_pull: bool = True) -> str:
         """Apply a change in the host's network namespace, and return the content of its `result_file`.
 
         Raises:
-            ImageUnavailable: A container is needed, and its image can't be pulled.
+            ImageUnavailable: A container is needed, and its image can't or may not be pulled.
             ProviderError: A request was refused.
         """
-        result = _try_apply(change) if self._engine.connection.local else None
-        return await self._run_helper(helper, change, "host") if result is None else result
+        connection = self._engine.connection
+        # The host of another engine has a default bridge of the same name.
+        is_own = connection.local and (change.interface.startswith("br-") or _shares_namespace(connection.url))
+        if is_own and (result := _try_apply(change)) is not None:
+            return result
+        if not (may_pull or await self._engine.has_image(self._image)):
+            message = f"A container of {self._image} is needed to {change.purpose}."
+            raise ImageUnavailable(message, where=connection.url, hint=f"Pull {self._image} on the engine.")
+        return await self._run_helper(helper, change, "host")
 
     async def apply_in_container(self, helper: str, change: NetlinkChange, container_id: str) -> str:
         """Apply a change in the network namespace of a running container. See `apply_on_host`."""
@@ -147,6 +154,18 @@ class NetlinkClient:
                 "LogConfig": {"Type": "json-file"},
             },
         }
+
+
+def _shares_namespace(url: str) -> bool:
+    """Return whether the server of a Unix socket is known to be in this thread's network namespace. See unix(7)."""
+    try:
+        with socket.socket(socket.AF_UNIX) as client:
+            client.setblocking(False)
+            client.connect(url.removeprefix("unix://"))
+            pid = client.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED)
+        return os.path.samefile(f"/proc/{pid}/ns/net", "/proc/thread-self/ns/net")
+    except (OSError, AttributeError):  # the option exists only on Linux
+        return False
 
 
 def _try_apply(change: NetlinkChange) -> str | None:

@@ -22,6 +22,7 @@ from iarnet.errors import (
 )
 from iarnet.models.component import HealthCheck
 from iarnet.models.edge import DependencyCondition
+from iarnet.models.egress import DEFAULT_EGRESS, EgressSettings
 from iarnet.models.firewall import EgressPolicy
 from iarnet.models.image import can_execute
 from iarnet.models.image_pin import ImagePin
@@ -69,6 +70,7 @@ from iarnet.providers.docker.image_removal import ImageRemover
 from iarnet.providers.docker.images import ImageFetcher
 from iarnet.providers.docker.inventory import ResourceInventory, container_names, is_instance_container
 from iarnet.providers.docker.local_routes import LocalRoutes
+from iarnet.providers.docker.metadata_filter import MetadataFilters
 from iarnet.providers.docker.names import DockerNames
 from iarnet.providers.docker.netlink import NetlinkClient
 from iarnet.providers.docker.network import DockerNetworks
@@ -126,6 +128,7 @@ class DockerProvider:
         allowlist: The private registries from which applications' images may be pulled.
         credentials: Finds the stored credentials of registries. A borrower's partition has none.
         route_image: Image with Perl that changes network interfaces and measures storage where this process can't.
+        egress: The metadata addresses that instances may reach.
         image_policy: Set if `owner` is a borrower, whose images are kept apart (see `BorrowedImages`).
         devices: The devices of the engine's machine, if that is this one.
         clock: Returns the Unix time in seconds.
@@ -146,6 +149,7 @@ class DockerProvider:
         allowlist: HostAllowlist = NO_PRIVATE_HOSTS,
         credentials: CredentialLookup = find_no_credential,
         route_image: str = DEFAULT_BASE_IMAGE,
+        egress: EgressSettings = DEFAULT_EGRESS,
         image_policy: ImagePolicy | None = None,
         devices: DeviceInventory | None = None,
         clock: Callable[[], float] = time.time,
@@ -181,6 +185,8 @@ class DockerProvider:
         )
         self._netlink = NetlinkClient(self._engine, self._images, owner, route_image)
         self._routes = LocalRoutes(self._engine, self._netlink, self._names)
+        self._egress = egress
+        self._metadata_filters = MetadataFilters(self._engine, self._netlink, egress)
         self._bandwidth = BandwidthLimiter(self._engine, self._netlink, self._names)
         self._networks = DockerNetworks(self._engine, self._names, network_pool, self._routes)
         self._freezer = ContainerFreezer(self._engine, owner)
@@ -297,6 +303,7 @@ class DockerProvider:
         await self._fence.admit(app, epoch)
         async with self._lock(f"network of {app}"):
             await self._networks.remove(app)
+            self._metadata_filters.forget(self._names.network(app))
         fault_injection.crash_if_fault_armed("network.removed")
         for volume in volumes:
             await self._volumes.remove(app, volume)
@@ -407,6 +414,7 @@ class DockerProvider:
             found = await self._require_container(name)
             await self._stopper.stop(found)
             await self._restore_addresses(found)
+            await self._block_metadata(found["Config"]["Labels"][APP_LABEL], found["HostConfig"]["NetworkMode"])
             async with self._start_slots:
                 await self._engine.call(lambda c: c.start(found["Id"]))
             return await self._limit_bandwidth(await self._require_container(name))
@@ -532,6 +540,7 @@ class DockerProvider:
             gateway_image=self._gateway_image,
             allowlist=self._allowlist,
             route_image=self._route_image,
+            egress=self._egress.for_borrowers,
             image_policy=images,
             clock=self._clock,
         )
@@ -729,6 +738,8 @@ class DockerProvider:
             ) from None
 
     async def _start(self, spec: InstanceSpec, id: str) -> Instance:
+        if spec.container.network != "none":
+            await self._block_metadata(spec.app, self._names.network(spec.app, spec.network_project))
         if spec.task_files:
             inputs = self._staged.require(spec.name)
             await self._slow_engine.call(lambda c: task_files.copy_inputs(c, id, inputs))
@@ -743,6 +754,13 @@ class DockerProvider:
                 raise await self._explain_start_error(spec, e) from e
             fault_injection.crash_if_fault_armed("container.started")
         return await self._limit_bandwidth(await self._require_container(spec.name))
+
+    async def _block_metadata(self, app: str, network: str) -> None:
+        """Filter a container's network. Without the capability this is only tried, and plans say so."""
+        if network != "none":
+            helper, lock = self._names.route_container(app), self._lock(f"network of {app}")
+            is_required = self.info.capabilities.filters_egress
+            await self._metadata_filters.ensure(network, helper, lock, is_required=is_required)
 
     async def _limit_bandwidth(self, container: dict[str, Any]) -> Instance:
         """Throttle a started container, and return its instance. One that cannot be throttled is stopped."""

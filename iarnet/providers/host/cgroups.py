@@ -7,11 +7,16 @@ from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
+from iarnet.models.egress import EgressSettings
+from iarnet.providers.egress_rules import list_metadata_rules
+from iarnet.providers.host.metadata_filter import attach_cgroup_filter, can_filter_cgroups
 from iarnet.providers.host.supervision import Launch
 
 _ROOT = Path("/sys/fs/cgroup")
 _OWN = Path("/proc/self/cgroup")
 _CONTROLLERS = ("memory", "pids", "cpu")
+_FILTER = "filter"
+"""The key in `Cgroups.parents` of the hierarchy that takes packet filters, which is always of version 2."""
 _PARENT = "iarnet"
 _CPU_PERIOD_US = 100_000
 _REMOVAL_TIMEOUT_S = 10.0
@@ -45,6 +50,16 @@ class Cgroups:
         for file, value in limits.items():
             file.write_text(str(value))
         return launch.model_copy(update={"cgroups": tuple(map(str, directories)), "oom_file": str(oom_file)})
+
+    @property
+    def filters_egress(self) -> bool:
+        """Whether `block_metadata` has an effect."""
+        return _FILTER in self.parents
+
+    def block_metadata(self, name: str, settings: EgressSettings) -> None:
+        """Keep a cgroup that `confine` has created from metadata addresses, if possible. Raises `OSError`."""
+        if self.filters_egress and settings.block_metadata:
+            attach_cgroup_filter(self.parents[_FILTER] / name, list_metadata_rules(settings))
 
     def list_directories(self, name: str) -> list[Path]:
         """Return the directories of a cgroup, whether it exists or not."""
@@ -86,6 +101,8 @@ def _prepare_version_1(root: Path) -> Cgroups | None:
     for parent in parents.values():
         parent.mkdir(exist_ok=True)
     is_writable = all(os.access(parent, os.W_OK) for parent in parents.values())
+    if os.access(root / "unified/cgroup.procs", os.W_OK) and can_filter_cgroups():
+        parents[_FILTER] = root / "unified" / _PARENT
     return Cgroups(1, parents) if is_writable and (parents["cpu"] / "cpu.cfs_quota_us").exists() else None
 
 
@@ -94,7 +111,9 @@ def _prepare_version_2(base: Path) -> Cgroups:
     (base / "cgroup.subtree_control").write_text(request)
     (base / _PARENT).mkdir(exist_ok=True)
     (base / _PARENT / "cgroup.subtree_control").write_text(request)
-    return Cgroups(2, dict.fromkeys(_CONTROLLERS, base / _PARENT))
+    return Cgroups(
+        2, dict.fromkeys((*_CONTROLLERS, _FILTER) if can_filter_cgroups() else _CONTROLLERS, base / _PARENT)
+    )
 
 
 def _kill_members(directories: list[Path]) -> None:

@@ -2,8 +2,10 @@
 
 from iarnet.config.kubernetes import KubernetesOptions
 from iarnet.errors import AlreadyExists, SpecMismatch
+from iarnet.models.egress import DEFAULT_EGRESS, EgressSettings
 from iarnet.providers.kubernetes.cache import Watch, WatchCache
 from iarnet.providers.kubernetes.client import KubernetesClient
+from iarnet.providers.kubernetes.egress_rules import build_default_egress
 from iarnet.providers.kubernetes.kinds import Kind, Object, get_kind
 from iarnet.providers.kubernetes.names import APP_LABEL, KubernetesNames
 
@@ -11,10 +13,19 @@ from iarnet.providers.kubernetes.names import APP_LABEL, KubernetesNames
 class Cluster:
     """The client, watch cache, names and options that all parts of a provider share."""
 
-    def __init__(self, client: KubernetesClient, owner: str, options: KubernetesOptions) -> None:
+    def __init__(
+        self,
+        client: KubernetesClient,
+        owner: str,
+        options: KubernetesOptions,
+        egress: EgressSettings = DEFAULT_EGRESS,
+    ) -> None:
         self.client = client
         self.cache = WatchCache(client)
         self.options = options
+        self.egress = egress
+        self.default_egress = build_default_egress(egress) if options.network_policies else []
+        """Policies add up, so these rules would open a namespace that others have closed. The option consents."""
         self.names = KubernetesNames(owner, options.shared_namespace)
         self.provider_id = client.provider_id
 

@@ -29,8 +29,10 @@ from iarnet.models.traffic import (
 )
 from iarnet.models.tunnels import TunnelGateway
 from iarnet.providers.base import SecretReader
+from iarnet.providers.egress_rules import BoundServers, is_preview
 from iarnet.providers.kubernetes import kinds
 from iarnet.providers.kubernetes.cluster import Cluster, format_describe_command, is_load_balancer
+from iarnet.providers.kubernetes.egress_rules import build_preview_egress
 from iarnet.providers.kubernetes.kinds import Object
 from iarnet.providers.kubernetes.namespaces import ensure_namespace
 from iarnet.providers.kubernetes.pod_network import get_load_balancer_host
@@ -74,6 +76,7 @@ class KubernetesGateway:
         self.select_backends = select_backends
         self._cluster = cluster
         self._store = store
+        self._bound_servers = BoundServers(store)
         self._secrets = secrets
         self._load_balancer_timeout_s = load_balancer_timeout_s
         self._provider_id = cluster.provider_id
@@ -304,7 +307,7 @@ class KubernetesGateway:
             manifests += builder.build_network_policies(s for s in services if s.host_port or s in routed.values())
             grants = await self._store.firewall.list_rules(source_app=app)
             manifests += builder.build_firewall_policies(
-                rules, grants, await self._map_gateway_ports(*rules, *grants)
+                rules, grants, await self._map_gateway_ports(*rules, *grants), await self._build_default_egress(app)
             )
         kept = [] if services or specs else await self._list_parked_load_balancers(app, objects)
         await objects.delete_obsolete(
@@ -317,6 +320,11 @@ class KubernetesGateway:
         waiting = {host: "" for host, pair in ingresses.items() if not pair}
         self._domain_errors[app] = waiting | {host: f"{e.message} {e.hint}" for host, e in refusals.items()}
         return refusals
+
+    async def _build_default_egress(self, app: str) -> list[Object]:
+        if self._cluster.options.network_policies and await is_preview(self._store, app):
+            return build_preview_egress(self._cluster.egress, await self._bound_servers.resolve(app))
+        return self._cluster.default_egress
 
     async def _list_new_node_ports(self, instance: Instance) -> list[tuple[str, int]]:
         """Return the hosts and TCP node ports of an instance's component, unless another instance serves them."""

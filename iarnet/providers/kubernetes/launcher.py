@@ -91,7 +91,7 @@ async def write_pod_data(
     if data.config:
         await cluster.apply_owned(data.build_config_map(metadata))
     if workload.is_task:
-        await cluster.apply_owned(build_task_policy(metadata, spec, cluster.names))
+        await cluster.apply_owned(build_task_policy(metadata, spec, cluster.names, cluster.default_egress))
     fault_injection.crash_if_fault_armed("kubernetes.secret.applied")
 
 

@@ -22,6 +22,7 @@ from iarnet.errors import (
 )
 from iarnet.models.component import HealthCheck
 from iarnet.models.edge import DependencyCondition
+from iarnet.models.egress import DEFAULT_EGRESS, EgressSettings
 from iarnet.models.instance import Instance, InstanceSpec, LogLine, LogQuery, ProbeResult
 from iarnet.models.pod_limits import POD_CONTAINER_OPTIONS
 from iarnet.models.project import DEFAULT_PROJECT
@@ -86,6 +87,7 @@ class KubernetesProvider(NativeServicesMixin):
         images: Makes images pullable for the cluster.
         gateway_architecture: The CPU architecture of the gateway pod's image, or "" for any. With None, there is no
             such image, so applications cannot span this provider and another.
+        egress: The exceptions to what pods are kept from.
     """
 
     def __init__(
@@ -98,11 +100,12 @@ class KubernetesProvider(NativeServicesMixin):
         options: KubernetesOptions,
         images: ClusterImages,
         gateway_architecture: str | None = None,
+        egress: EgressSettings = DEFAULT_EGRESS,
     ) -> None:
         features = {**describe_networking(options), "image_delivery": images.delivery}
         features |= {"tunnels": gateway_architecture is not None, "task_idle_timeout_s": options.task_idle_timeout}
         self.info = info.model_copy(update={"capabilities": CAPABILITIES.model_copy(update=features)})
-        self.cluster = Cluster(client, owner, options)
+        self.cluster = Cluster(client, owner, options, egress)
         """What the provider shares with its gateway."""
         self.images = images
         self._gateway_architecture = gateway_architecture

@@ -10,6 +10,7 @@ from iarnet.models.domains import Domain
 from iarnet.models.firewall import FirewallRule, select_rules
 from iarnet.models.instance import InstanceSpec
 from iarnet.models.traffic import HTTP_PROTOCOLS, PENDING_ADDRESS, Service
+from iarnet.providers.egress_rules import DNS_PORT
 from iarnet.providers.kubernetes import kinds
 from iarnet.providers.kubernetes.kinds import Kind, Object
 from iarnet.providers.kubernetes.names import (
@@ -25,7 +26,6 @@ from iarnet.providers.kubernetes.names import (
 _APP_PROTOCOLS = {"http": "http", "grpc": "kubernetes.io/h2c", "websocket": "kubernetes.io/ws"}
 _NAMESPACE_NAME_LABEL = "kubernetes.io/metadata.name"
 _CLUSTER_DNS = {"namespaceSelector": {"matchLabels": {_NAMESPACE_NAME_LABEL: "kube-system"}}}
-_DNS_PORT = 53
 
 
 @dataclass(frozen=True)
@@ -122,6 +122,7 @@ class TrafficManifests:
         rules: Sequence[FirewallRule],
         grants: Sequence[FirewallRule],
         gateway_ports: Mapping[FirewallRule, Sequence[tuple[int, str]]] = {},
+        default_egress: Sequence[Object] = (),
     ) -> list[Object]:
         """Build the policies for the `allow-app` and `deny-egress` rules.
 
@@ -129,6 +130,7 @@ class TrafficManifests:
             rules: The application's rules.
             grants: The `allow-app` rules of other applications whose source it is.
             gateway_ports: The ports and transports of the gateway pod for each of these whose application has one.
+            default_egress: What else its pods may reach without a `deny-egress` rule. Empty means everything.
         """
         policies = [
             self._build_policy(
@@ -146,10 +148,11 @@ class TrafficManifests:
             name = self._names.app_object(self._app, "firewall", "gateway", rule.id)
             policies.append(policy := self._build_policy(name, "", ingress=ingress))
             policy["spec"]["podSelector"] = {"matchLabels": self._names.gateway_selector(self._app)}
-        if select_rules(rules, "deny-egress"):
+        if (is_denied := select_rules(rules, "deny-egress")) or default_egress:
             egress = [
+                *(() if is_denied else default_egress),
                 {"to": [self._select_pods(self._app)]},
-                {"to": [_CLUSTER_DNS], "ports": _list_policy_ports(_DNS_PORT)},
+                {"to": [_CLUSTER_DNS], "ports": _list_policy_ports(DNS_PORT)},
                 *(
                     {
                         "to": [self._select_pods(each.app, each.component or "")],
@@ -250,11 +253,13 @@ def build_source_rule(sources: Sequence[str], ports: Sequence[Object]) -> Object
     return {"ports": ports} | ({"from": [{"ipBlock": {"cidr": cidr}} for cidr in sources]} if sources else {})
 
 
-def build_task_policy(metadata: Object, spec: InstanceSpec, names: KubernetesNames) -> Object:
-    """Build the NetworkPolicy of a task's pod. It admits only its project's tasks, and does not restrict egress."""
+def build_task_policy(
+    metadata: Object, spec: InstanceSpec, names: KubernetesNames, egress: Sequence[Object]
+) -> Object:
+    """Build the NetworkPolicy of a task's pod. It admits only its project's tasks. Empty `egress` allows all."""
     policy = {
         "podSelector": {"matchLabels": names.selector(spec.app, instance=spec.name)},
-        "policyTypes": ["Ingress"],
+        **({"policyTypes": ["Ingress", "Egress"], "egress": egress} if egress else {"policyTypes": ["Ingress"]}),
         "ingress": [{"from": [{"podSelector": {"matchLabels": names.task_selector(spec.project)}}]}],
     }
     kind = kinds.NETWORK_POLICY

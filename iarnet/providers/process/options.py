@@ -8,6 +8,7 @@ from pathlib import Path
 from pydantic import BaseModel
 
 from iarnet.config.settings import Settings
+from iarnet.models.egress import DEFAULT_EGRESS, EgressSettings
 from iarnet.models.resources import MIB
 from iarnet.providers.docker.factory import default_docker_sockets
 from iarnet.providers.kubernetes.credentials import SERVICE_ACCOUNT_DIRECTORY
@@ -30,6 +31,7 @@ class ProcessOptions:
     read_only_paths: tuple[Path, ...] = ()
     bubblewrap: str = "bwrap"
     has_network: bool = True
+    egress: EgressSettings = DEFAULT_EGRESS
     max_processes: int = 512
     log_bytes: int = 10 * MIB
 
@@ -48,6 +50,7 @@ def build_process_options(settings: Settings, config_files: Sequence[Path]) -> P
         read_only_paths=tuple(path.absolute() for path in process.read_only_paths),
         bubblewrap=process.bubblewrap,
         has_network=process.network,
+        egress=settings.egress,
         max_processes=process.max_processes,
         log_bytes=settings.tasks.max_log_bytes,
     )

@@ -216,7 +216,9 @@ class ProcessProvider(HostProvider):
             rlimits["RLIMIT_FSIZE"] = spec.resources.storage_bytes + MIB
         if cgroups := self._isolation.cgroups:
             limits = {"memory_bytes": memory_bytes, "cpu_millis": spec.cpu_limit_millis, "processes": processes}
-            return cgroups.confine(launch.model_copy(update={"rlimits": rlimits}), record.id, **limits)
+            launch = cgroups.confine(launch.model_copy(update={"rlimits": rlimits}), record.id, **limits)
+            cgroups.block_metadata(record.id, self._options.egress)
+            return launch
         # The kernel counts all threads of the user.
         rlimits["RLIMIT_NPROC"] = processes + (0 if launch.uid else _count_threads(os.getuid()))
         # Thread stacks and reserved heaps count too, so this only bounds the growth between two measurements.

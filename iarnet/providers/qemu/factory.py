@@ -29,6 +29,7 @@ def create_qemu_provider(
         cgroups=find_cgroups(),
         boot_timeout_s=vm.boot_timeout_s,
         has_outbound_network=vm.network,
+        egress=settings.egress,
         log_bytes=settings.tasks.max_log_bytes,
     )
     return QemuProvider(info, settings.data_dir / "vms", owner, secrets, options)

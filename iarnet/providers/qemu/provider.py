@@ -10,6 +10,7 @@ from secrets import token_hex
 
 from iarnet.errors import PrerequisiteMissing, ProviderRefused
 from iarnet.models.container import DEFAULT_STOP_GRACE_PERIOD_S
+from iarnet.models.egress import DEFAULT_EGRESS, EgressSettings
 from iarnet.models.instance import InstanceSpec
 from iarnet.models.listen_address import ALL_INTERFACES
 from iarnet.models.project import DEFAULT_PROJECT
@@ -46,6 +47,7 @@ class QemuOptions:
     cgroups: Cgroups | None
     boot_timeout_s: float
     has_outbound_network: bool = False
+    egress: EgressSettings = DEFAULT_EGRESS
     log_bytes: int = 10 * MIB
 
 
@@ -215,7 +217,7 @@ class QemuProvider(HostProvider):
         if not (cgroups := self._options.cgroups):
             return launch
         memory_bytes, cpu_millis = record.spec.resources.memory_bytes, record.spec.cpu_limit_millis
-        return cgroups.confine(
+        launch = cgroups.confine(
             launch,
             record.id,
             # Page tables, the host's and those of KVM, grow with the guest.
@@ -223,6 +225,8 @@ class QemuProvider(HostProvider):
             cpu_millis=cpu_millis,
             processes=_MAX_THREADS,
         )
+        cgroups.block_metadata(record.id, self._options.egress)
+        return launch
 
 
 def _list_forwards(record: HostRecord) -> list[PortForward]:

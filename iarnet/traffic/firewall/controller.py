@@ -6,12 +6,14 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 from functools import partial
-from ipaddress import IPv4Address
+from ipaddress import IPv4Address, IPv4Network
+from typing import Final
 
 import structlog
 from pydantic import ValidationError
 
 from iarnet.errors import GatewayRefused, GatewayUnavailable, IarnetError, NotFound, PortTaken, ProviderRefused
+from iarnet.models.egress import DEFAULT_EGRESS, EgressSettings
 from iarnet.models.firewall import (
     GATEWAY_HOST,
     MAX_EGRESS_DESTINATIONS,
@@ -24,7 +26,7 @@ from iarnet.models.firewall import (
     select_rules,
 )
 from iarnet.models.instance import InstanceSpec
-from iarnet.models.provider import LOCAL_PROVIDER_ID
+from iarnet.models.provider import LOCAL_PROVIDER_ID, ProviderInfo
 from iarnet.models.traffic import AppNetwork
 from iarnet.planning.firewall import build_obstacle_error, find_rule_obstacle
 from iarnet.providers.base import Provider, Providers
@@ -35,6 +37,7 @@ from iarnet.providers.capabilities import (
     require_native_services,
     require_network_lookup,
 )
+from iarnet.providers.egress_rules import BoundServers, is_preview
 from iarnet.runtime.controllers import Controller, KeyedPass
 from iarnet.runtime.local_health import loop_time
 from iarnet.store.base import Store
@@ -47,6 +50,8 @@ _POLL_INTERVAL_S = 0.5
 _RETRY_DELAY_S = 2.0
 _REVIEW_INTERVAL_S = 30.0
 _REFRESH_TIMEOUT_S = 30.0
+_EGRESS: Final = "deny-egress"
+"""The kind and the ID of that rule, under which the errors of a preview's filter are recorded too."""
 
 log = structlog.get_logger(__name__)
 
@@ -92,6 +97,7 @@ class FirewallController:
 
     Gateways derive source restrictions from the store by themselves, so those hold even before the controller has
     confirmed them. `start_change` starts the changes that serve an application on the providers of its sources.
+    A preview has an egress filter even without a rule (decision 0269), with the exceptions in `egress`.
     """
 
     def __init__(
@@ -101,7 +107,10 @@ class FirewallController:
         gateways: Gateways,
         local_id: str = LOCAL_PROVIDER_ID,
         start_change: StartChange | None = None,
+        egress: EgressSettings = DEFAULT_EGRESS,
     ) -> None:
+        self._preview_networks = tuple(map(IPv4Network, egress.preview_networks))
+        self._bound_servers = BoundServers(store)
         self._store = store
         self._providers = providers
         self._gateways = gateways
@@ -123,24 +132,28 @@ class FirewallController:
         for rule in denying:
             if obstacle := find_rule_obstacle(rule, provider.info, [spec]):
                 raise build_obstacle_error(rule, provider_id, obstacle)
-        egress, grants = select_rules(denying, "deny-egress"), await firewall.list_rules(source_app=spec.app)
+        grants = await firewall.list_rules(source_app=spec.app)
         bindings = await self._store.resource_bindings.list_bindings(app=spec.app)
         for target in {rule.app for rule in grants} | {binding.resource for binding in bindings}:
             if resource := await self._store.resources.find(target):
                 resource.require_writable()
-        if not (egress or grants):
+        capabilities = provider.info.capabilities
+        is_filtered = await self._needs_filter(spec.app, provider.info)
+        if not (is_filtered or grants):
             return
-        if provider.info.capabilities.app_networks:
+        if capabilities.app_networks:
             address_count = max(spec.gateway_hosts.values(), default=0) + 1
             await require_app_networks(provider).ensure_network(spec.app, address_count, spec.network_size)
         for rule in grants:
             # Unless it is bound, another application's problem must not keep this one from starting.
             with suppress(*(() if rule.is_binding else (IarnetError,))):
                 await self._open_path(rule, provider)
-        if egress:
+        if is_filtered and capabilities.native_services:
+            await self._gateways.get(provider_id).refresh(spec.app, _REFRESH_TIMEOUT_S)
+        elif is_filtered:
             async with self._locks[provider_id]:
                 self._filters[provider_id].pop(spec.app, None)  # the host may have restarted
-                if error := (await self._apply(spec.app, provider_id, provider)).get(egress[0].id):
+                if error := (await self._apply(spec.app, provider_id, provider, is_starting=True)).get(_EGRESS):
                     raise error
 
     @property
@@ -218,7 +231,9 @@ class FirewallController:
             is_complete &= not unsettled
         return is_complete
 
-    async def _apply(self, app: str, provider_id: str, provider: Provider | None) -> dict[str, IarnetError]:
+    async def _apply(
+        self, app: str, provider_id: str, provider: Provider | None, *, is_starting: bool = False
+    ) -> dict[str, IarnetError]:
         """Apply an application's rules while the provider's lock is held, and return the errors by rule ID.
 
         Raises:
@@ -230,14 +245,14 @@ class FirewallController:
         before = next(iter(await self._store.firewall.list_states(app, provider_id)), empty)
         is_used = provider_id in layout.hosts | layout.participants
         rules = [rule for rule in stored if is_used and provider_id in layout.list_providers(rule)]
-        if (not rules and before == empty) or (provider is None and provider_id in layout.hosts):
+        if (not (rules or is_starting) and before == empty) or (provider is None and provider_id in layout.hosts):
             return {}
         attempt = _Pass(provider, layout, rules, before)
         for rule in rules:
             if provider and (obstacle := layout.find_obstacle(rule, provider.info)):
                 attempt.errors[rule.id] = ProviderRefused(f"{obstacle}.", where=provider_id, hint="Remove the rule.")
         if provider and not attempt.is_native:
-            await self._apply_egress(attempt, provider)
+            await self._apply_egress(attempt, provider, is_starting=is_starting)
         await self._store_links(attempt)
         await self._apply_gateway(attempt)
         await self._update_sources(attempt, before)
@@ -289,22 +304,42 @@ class FirewallController:
                 await self._save(attempt, links=links)
                 await gateway.refresh(app, _REFRESH_TIMEOUT_S)
 
-    async def _apply_egress(self, attempt: _Pass, provider: Provider) -> None:
+    async def _needs_filter(self, app: str, provider: ProviderInfo) -> bool:
+        if provider.capabilities.filters_egress:
+            return provider.capabilities.native_services or await self._is_restricted(app)
+        # Capabilities are unknown until the first health check.
+        return any(each.has_egress_filter for each in await self._store.firewall.list_states(app, provider.id))
+
+    async def _is_restricted(self, app: str) -> bool:
+        return await self._is_egress_denied(app) or await is_preview(self._store, app)
+
+    async def _is_egress_denied(self, app: str) -> bool:
+        return bool(select_rules(await self._store.firewall.list_rules(app), _EGRESS))
+
+    async def _apply_egress(self, attempt: _Pass, provider: Provider, *, is_starting: bool) -> None:
+        """Keep a filter for as long as its network exists, because a job may run there without any instance."""
         app, filters = attempt.state.app, self._filters[provider.info.id]
-        if not select_rules(attempt.rules, "deny-egress"):
-            if attempt.state.has_egress_filter:
-                filters.pop(app, None)
-                await require_egress_control(provider).restrict_egress(app, None)
-                await self._save(attempt, has_egress_filter=False)
+        is_needed = is_starting or bool(select_rules(attempt.rules, _EGRESS))
+        if _EGRESS in attempt.errors or not (is_needed or attempt.state.has_egress_filter):
             return
-        for rule in select_rules(attempt.remaining, "deny-egress"):
-            with attempt.attribute_errors(rule):
-                policy = await self._build_policy(app, provider.info.id)
-                network = await _require_network(provider, app)
-                await self._save(attempt, has_egress_filter=True)
-                if filters.pop(app, None) != (policy, network):
-                    await require_egress_control(provider).restrict_egress(app, policy)
-                filters[app] = (policy, network)
+        if not await self._is_restricted(app):
+            filters.pop(app, None)
+            await require_egress_control(provider).restrict_egress(app, None)
+            await self._save(attempt, has_egress_filter=False)
+            return
+        try:
+            policy = await self._build_policy(app, provider.info.id)
+            network = await _require_network(provider, app)
+            await self._save(attempt, has_egress_filter=True)
+            if filters.pop(app, None) != (policy, network):
+                await require_egress_control(provider).restrict_egress(app, policy)
+            filters[app] = (policy, network)
+        except IarnetError as error:
+            if is_needed or not isinstance(error, NotFound):
+                attempt.errors[_EGRESS] = error
+            else:
+                filters.pop(app, None)
+                await self._save(attempt, has_egress_filter=False)
 
     async def _build_policy(self, app: str, provider_id: str) -> EgressPolicy:
         """List the gateway's listeners in the application's network: its own ports, and its links to others."""
@@ -325,8 +360,13 @@ class FirewallController:
                 for service in other.services
                 if (link.source, link.component, link.port) == (app, service.component, service.port)
             }
+        if allows_public := not await self._is_egress_denied(app):
+            servers = await self._bound_servers.resolve(app)
+            linked |= {(str(address), port, "tcp") for address, port in servers if address.version == 4}
         try:
             return EgressPolicy(
+                allows_public=allows_public,
+                networks=self._preview_networks if allows_public else (),
                 destinations=tuple(
                     EgressDestination(address=IPv4Address(a), port=p, transport=t) for a, p, t in sorted(own | linked)
                 ),
@@ -337,7 +377,7 @@ class FirewallController:
                 f"The egress filter of {app} allows {MAX_EGRESS_DESTINATIONS} ports, of which {MAX_EGRESS_UDP_PORTS} "
                 "may use UDP.",
                 where=provider_id,
-                hint="Declare fewer ports, or remove the rule deny-egress.",
+                hint="Declare fewer ports" + ("." if allows_public else ", or remove the rule deny-egress."),
             ) from None
 
     async def _update_sources(self, attempt: _Pass, before: FirewallState) -> None:
@@ -346,7 +386,7 @@ class FirewallController:
         for rule in select_rules(attempt.remaining, "allow-app"):
             source = rule.source_app or ""
             is_new = rule not in before.applied or attempt.state.links != before.links
-            if not (is_new and select_rules(await self._store.firewall.list_rules(source), "deny-egress")):
+            if not (is_new and await self._is_restricted(source)):
                 continue
             with attempt.attribute_errors(rule):
                 if attempt.is_native:

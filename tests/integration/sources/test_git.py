@@ -170,7 +170,7 @@ async def test_rejects_local_repositories_unless_allowed(tmp_path: Path, repo: R
 async def test_rejects_private_hosts_unless_allowed(tmp_path: Path, host: str) -> None:
     restricted = GitSourceStore(tmp_path / "other")
     for url in (f"https://{host}/a.git", f"ssh://git@{host}/a.git"):
-        with pytest.raises(InvalidUrl, match="private"):
+        with pytest.raises(InvalidUrl, match="metadata" if host.startswith("169.") else "private"):
             await restricted.resolve(GitSource(url=url))
 
 

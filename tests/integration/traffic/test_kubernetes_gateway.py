@@ -16,6 +16,7 @@ from iarnet.models.app_traffic import AppMesh
 from iarnet.models.component import EnvVar, HealthCheck
 from iarnet.models.container import ContainerOptions
 from iarnet.models.domains import Domain
+from iarnet.models.environment import PreviewSource
 from iarnet.models.instance import Instance, InstanceSpec, PortBinding
 from iarnet.models.source import GitSource
 from iarnet.models.traffic import PENDING_ADDRESS, PENDING_PUBLIC_HOST, Service
@@ -277,13 +278,31 @@ async def test_firewall_rules_become_network_policies_and_source_ranges(
             "billing",
         }
         assert [each["policyTypes"] for each in policies].count(["Egress"]) == 1
+        assert not any(
+            "ipBlock" in peer for each in policies for rule in each.get("egress", ()) for peer in rule["to"]
+        )
 
         for rule in rules:
             await firewall.delete_rule(app, rule.id)
         await rig.gateway.refresh(app, CLUSTER_TIMEOUT_S)
         (public,) = (each["spec"] for each in await rig.list(kinds.SERVICE) if is_load_balancer(each))
         assert ("loadBalancerSourceRanges" in public, public["externalTrafficPolicy"]) == (False, "Cluster")
-        assert len(await rig.list(kinds.NETWORK_POLICY)) == len(policies) - 2
+        assert len(await rig.list(kinds.NETWORK_POLICY)) == len(policies) - 1
+
+        async def list_blocked(app: str) -> set[str]:
+            namespace = rig.harness.provider.cluster.names.namespace(app)
+            found = await rig.harness.provider.cluster.client.list(kinds.NETWORK_POLICY, namespace)
+            own = (each["spec"] for each in found if each["metadata"]["labels"]["iarnet.app"] == app)
+            peers = (peer for each in own for rule in each.get("egress", ()) for peer in rule.get("to", ()))
+            return {cidr for peer in peers for cidr in peer.get("ipBlock", {}).get("except", ())}
+
+        metadata, private = {"169.254.0.0/16", "fd00:ec2::/32"}, {"10.0.0.0/8"}
+        assert await list_blocked(app) & (metadata | private) == metadata
+        preview, _ = await rig.store.environments.save_preview("billing", PreviewSource(branch="new"), "")
+        await rig.gateway.serve(preview.app, id, [Service(app=preview.app, component="web", port=8080, **location)])
+        assert await list_blocked(preview.app) >= metadata | private
+        await rig.gateway.serve(preview.app, id, [])
+        await rig.harness.provider.release(preview.app, 1)
 
 
 async def test_a_load_balancer_without_an_address_is_refused(kube: KubernetesCluster, tmp_path: Path) -> None:

@@ -186,3 +186,13 @@ async def test_only_a_platform_that_replaces_instances_learns_of_singletons(
     world.set_capabilities("p", self_healing=self_healing)
     await world.deploy((WORKER.model_copy(update={"singleton": True}), "p"))
     assert world.get_spec("worker").singleton == self_healing
+
+
+@pytest.mark.parametrize("firewall", [(), ("deny-egress",)])
+async def test_first_plan_warns_if_metadata_is_not_blocked(world: NativeWorld, firewall: tuple[str, ...]) -> None:
+    world.cluster.info = world.cluster.info.model_copy(update={"type": "kubernetes"})
+    world.set_capabilities("p", firewall=firewall)
+    await world.deploy((WORKER, "p"))
+    assert ["may reach cloud metadata" in note for note in world.notes] == ([] if firewall else [True])
+    await world.deploy((WORKER, "pp"))
+    assert not world.notes

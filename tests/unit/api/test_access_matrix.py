@@ -68,7 +68,7 @@ MOVE = {"app": "{app}", "components": ["web"], "to": "memory"}
 DOMAIN = {"app": "{app}", "component": "web", "certificate": "none"}
 _GATEWAY_REQUESTS: dict[str, dict[str, Any]] = {
     "POST /communication/domains": DOMAIN | {"host": "new.localhost"},
-    "POST /communication/endpoints": {"app": "{app}", "component": "web", "address": "192.0.2.7"},
+    "POST /communication/endpoints": {"app": "{app}", "component": "web", "address": "11.0.0.7"},
     "POST /communication/routes": ROUTE,
     **{f"GET /communication/{kind}?app": {"app": "{app}"} for kind in ("domains", "endpoints", "routes")},
 }

@@ -43,7 +43,7 @@ async def test_private_address_is_refused_at_every_use(api_context: ApiContext, 
     store, target = api_context.store, {"name": "offsite", "project": "default", "kind": "s3"}
     await store.backup_policies.add_target(BackupTarget.model_validate(target | {"location": f"https://{host}/b"}))
     targets = BackupTargets(store, api_context.secrets, directory=tmp_path, work_dir=tmp_path, program="restic")
-    with pytest.raises(InvalidUrl, match="private network"):
+    with pytest.raises(InvalidUrl, match="metadata" if host.startswith("169.") else "private network"):
         await targets.open_for_reading(build_backup(target="offsite"))
 
 

@@ -189,6 +189,12 @@ def test_reports_old_engine_missing_limits_and_clock_skew(run_doctor, engine):
     assert (run_doctor(docker__host=address)["docker"].state) == "fail"
 
 
+def test_reports_what_can_reach_metadata_addresses(run_doctor, engine):
+    settings = {"docker__host": engine[0], "tasks__process__enabled": "false"}
+    assert run_doctor(**settings, builds__network="host")["egress"].message.startswith("builds may reach")
+    assert run_doctor(**settings, egress__block_metadata="false")["egress"].message.startswith("all workloads")
+
+
 def test_reports_exhausted_or_overlapping_network_pool(run_doctor, engine):
     address, responses = engine
     responses["networks"] = [{"IPAM": {"Config": [{"Subnet": "203.0.113.0/24"}]}}]

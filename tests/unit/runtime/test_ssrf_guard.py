@@ -3,9 +3,14 @@
 import ipaddress
 
 import pytest
+from cryptography.hazmat.primitives.asymmetric import ec
+from josepy.jwk import JWKEC
 
-from iarnet.errors import InvalidUrl, SourceError
+from iarnet.access.identity.oidc_client import OidcClient
+from iarnet.config.auth import OidcSettings
+from iarnet.errors import AuthorityUnavailable, IdentityProviderError, InvalidUrl, SourceError
 from iarnet.runtime.ssrf_guard import classify_address, require_allowed_addresses, resolve_host_addresses
+from iarnet.traffic.certificates.acme_session import AcmeSession
 
 
 @pytest.mark.parametrize(
@@ -50,3 +55,17 @@ async def test_resolves_and_checks_hosts() -> None:
 async def test_nobody_may_name_a_metadata_address(host: str, allow_private: bool) -> None:
     with pytest.raises(InvalidUrl, match="metadata"):
         await resolve_host_addresses(host, 80, allow_private=allow_private)
+
+
+@pytest.mark.parametrize(
+    ("url", "problem"), [("https://0.0.0.0:1", "not allowed"), ("http://localhost:1", "without HTTPS")]
+)
+def test_policy_applies_to_acme(url: str, problem: str) -> None:
+    session = AcmeSession(url, JWKEC(key=ec.generate_private_key(ec.SECP256R1())), None, 5)
+    with pytest.raises(AuthorityUnavailable, match=problem):
+        session.register(True, "")
+
+
+async def test_policy_applies_to_single_sign_on() -> None:
+    with pytest.raises(IdentityProviderError, match="not allowed"):
+        await OidcClient(OidcSettings(issuer="https://0.0.0.0:1", client_id="node")).build_authorization_url()
