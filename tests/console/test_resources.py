@@ -71,7 +71,7 @@ def test_database_is_created_bound_rotated_and_deleted(
     page.get_by_role("link", name="orders").click()
     click(page, "Change settings")
     expect(dialog.get_by_label("database", exact=True)).to_be_disabled()
-    dialog.get_by_label("memory").fill("300Mi")
+    dialog.get_by_label("memory", exact=True).fill("300Mi")
     assert read_command(dialog) == ["resources", "update", "orders", "--set", "memory=300Mi"]
     confirm(page, "Settings of orders", "Apply")
     expect_outcome(page, "Updated orders")
@@ -127,7 +127,7 @@ def test_failed_deployment_is_repeated_from_its_resource(node: NodeProcess, page
     expect_state(page, "failed")
     inspect(page, "resource-failed", "dl")
     click(page, "Change settings")
-    page.get_by_role("dialog").get_by_label("memory").fill("128Mi")
+    page.get_by_role("dialog").get_by_label("memory", exact=True).fill("128Mi")
     confirm(page, "Settings of huge", "Apply")
     expect_outcome(page, "Updated huge")
     expect_state(page, "ready")

@@ -5,13 +5,16 @@ from pathlib import Path
 
 import pytest
 
+from iarnet.models.volume_helper import HELPER_IMAGE
 from tests.e2e.apps.test_environments import commit_page, run_shell
 from tests.e2e.data.test_bindings import WITHIN_S
 from tests.support.data.backups import require_restic
 from tests.support.node.busybox import application, worker
 from tests.support.node.engine import list_engine_objects
 from tests.support.node.harness import NodeProcess, run_node, until
+from tests.support.node.kubernetes_node import list_objects, run_cluster_node
 from tests.support.node.repository import Repository
+from tests.support.providers.kubernetes_cluster import KubernetesCluster
 
 pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow, pytest.mark.timeout(600)]
 
@@ -115,3 +118,20 @@ def test_an_external_resource_is_refused_until_it_has_a_substitute(node: NodePro
     node.ok("resources", "bind", "sandbox", preview)
     node.ok("deploy", preview)
     assert run_shell(node, preview, "echo $PGHOST") == "sandbox.invalid"
+
+
+@pytest.mark.timeout(900)  # includes starting the shared cluster
+def test_a_preview_has_its_own_database_on_kubernetes(kube: KubernetesCluster, tmp_path: Path) -> None:
+    for image in ("postgres:15", HELPER_IMAGE):
+        kube.push_image(image)
+    with run_cluster_node(tmp_path / "node", kube) as node:
+        source = deploy_cashbox(node, tmp_path)
+        (source.path / "index.html").unlink()  # this node has no engine that could build the page
+        source.commit()
+        node.ok("backups", "create", "sales")
+        node.ok("previews", "create", "cashbox", "next")
+        query(node, preview := "cashbox-br-next", "INSERT INTO orders VALUES (2)")
+        assert [query(node, app, "SELECT sum(id) FROM orders") for app in ("cashbox", preview)] == ["1", "3"]
+        (database,) = list_databases(node, preview)
+        node.ok("previews", "rm", preview, "--yes")
+        until(lambda: not list_objects(kube, node, database, "pods,pvc"), "its data is deleted", WITHIN_S)
