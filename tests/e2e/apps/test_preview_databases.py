@@ -124,7 +124,8 @@ def test_an_external_resource_is_refused_until_it_has_a_substitute(node: NodePro
 def test_a_preview_has_its_own_database_on_kubernetes(kube: KubernetesCluster, tmp_path: Path) -> None:
     for image in ("postgres:15", HELPER_IMAGE):
         kube.push_image(image)
-    with run_cluster_node(tmp_path / "node", kube) as node:
+    # The client's image declares a volume too, and restores use scratch volumes.
+    with run_cluster_node(tmp_path / "node", kube, IARNET_KUBERNETES__STORAGE_CLASS=kube.create_volumes(8)) as node:
         source = deploy_cashbox(node, tmp_path)
         (source.path / "index.html").unlink()  # this node has no engine that could build the page
         source.commit()
