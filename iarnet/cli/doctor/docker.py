@@ -93,6 +93,7 @@ def _check_engine(machine: DoctorCheckContext, engine: httpx.Client, address: st
         )
     else:
         yield DoctorCheckResult(name="docker", state="ok", message=message)
+    clock_check = _check_clock(machine, info)  # before the slow checks, whose time would count as skew
     networks = engine.get("/networks").raise_for_status().json()
     network_check = _check_network_pool(machine, networks)
     yield network_check
@@ -101,7 +102,7 @@ def _check_engine(machine: DoctorCheckContext, engine: httpx.Client, address: st
         yield check_firewall(engine, machine.settings.docker.network_pool, networks)
     yield _check_build_limits(machine, address, info)
     yield from check_engine_egress(machine.settings, info)
-    yield _check_clock(machine, info)
+    yield clock_check
     yield from check_devices(machine, info, is_local=address.startswith("unix:"))
 
 
