@@ -106,19 +106,26 @@ class ApiClient:
     def open_websocket(self, *path: str, body: Any) -> Iterator["ClientConnection"]:
         """Open a WebSocket and send `body` as the first message.
 
-        An HTTP request goes first, because a failed WebSocket handshake carries no error details.
+        An HTTP request goes first, because a WebSocket handshake that fails authentication carries no error details.
         """
+        from websockets.exceptions import InvalidStatus
         from websockets.sync.client import connect
 
         self.get(*path[:2])
-        with connect(
-            self.address.replace("http", "ws", 1) + _api_path(path),
-            additional_headers=self._create_headers(self._get_token()),
-            ssl=_ssl_context(self.ca_file) if self.address.startswith("https") else None,
-            proxy=None if self.is_local else True,
-            compression=None,
-            max_size=None,
-        ) as connection:
+        try:
+            connection = connect(
+                self.address.replace("http", "ws", 1) + _api_path(path),
+                additional_headers=self._create_headers(self._get_token()),
+                ssl=_ssl_context(self.ca_file) if self.address.startswith("https") else None,
+                proxy=None if self.is_local else True,
+                compression=None,
+                max_size=None,
+            )
+        except InvalidStatus as error:
+            refusal, request = error.response, httpx.Request("GET", self.address + _api_path(path))
+            _raise_for_error(httpx.Response(refusal.status_code, content=bytes(refusal.body), request=request))
+            raise
+        with connection:
             connection.send(json.dumps(body))
             yield connection
 

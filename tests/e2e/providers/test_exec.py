@@ -102,3 +102,13 @@ def test_selects_an_instance(running: NodeProcess, tmp_path: Path) -> None:
         assert all(text in refused for text in ("[NotFound]", first, second))
     finally:
         running.ok("delete", "replicated", "--yes")
+
+
+@pytest.mark.slow
+def test_names_the_missing_permission(shop: NodeProcess) -> None:
+    shop.ok("users", "add", "onlooker", "--no-password")
+    shop.ok("roles", "grant", "viewer", "--user", "onlooker", "--project", "default")
+    token = shop.ok("tokens", "create", "looking", "--user", "onlooker", "--project", "default").out.strip()
+    refused = shop.cli("--token", token, "exec", "typed", "web", "true")
+    assert "app.exec" in refused.err
+    assert "[Forbidden]" in refused.err
