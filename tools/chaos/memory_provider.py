@@ -56,7 +56,7 @@ class MemoryProviderProxy:
 
     def __getattr__(self, method: str) -> Any:
         """Forward any method that has a single result."""
-        if method.startswith("_"):
+        if method.startswith("_") or not hasattr(MemoryProvider, method):
             raise AttributeError(method)
         return partial(self._call, method)
 
