@@ -162,7 +162,7 @@ def test_the_test_command_of_the_readme_is_what_ci_runs() -> None:
 
 
 def test_readme_is_short() -> None:
-    assert len((ROOT / "README.md").read_text().splitlines()) <= 120
+    assert len((ROOT / "README.md").read_text().splitlines()) <= 60
 
 
 def summarize_status(record: Path) -> str:

@@ -1,4 +1,4 @@
-"""The lists of features and requirements name existing tests, and the README agrees with them."""
+"""The lists of features and requirements name existing tests."""
 
 import re
 from pathlib import Path
@@ -8,7 +8,6 @@ import pytest
 ROOT = Path(__file__).parents[3]
 FEATURES, REQUIREMENTS = ROOT / "docs" / "features.md", ROOT / "docs" / "requirements.md"
 REQUIREMENT_COUNTS = {"IAR": 84, "CNET": 18, "RMA": 19, "ISA": 17, "UTO": 10, "CARD": 12}
-LINK = re.compile(r"\[([^]]+)\]\(([^)]+)\)")
 
 
 def read_rows(document: Path, first_heading: str) -> list[list[str]]:
@@ -40,14 +39,6 @@ def test_renamed_test_is_detected() -> None:
 def test_every_requirement_has_one_row() -> None:
     expected = [f"{prefix}-{n:02}" for prefix, count in REQUIREMENT_COUNTS.items() for n in range(1, count + 1)]
     assert [row[0] for row in read_rows(REQUIREMENTS, "ID")] == expected
-
-
-def test_readme_lists_the_same_features_with_their_status_and_first_guide() -> None:
-    expected = [
-        [f"[{feature}](docs/{LINK.findall(guides)[0][1]})", status]
-        for feature, status, guides, _ in read_rows(FEATURES, "feature")
-    ]
-    assert read_rows(ROOT / "README.md", "feature") == expected
 
 
 def test_features_end_with_the_limitations() -> None:
