@@ -489,6 +489,30 @@ async def test_connections_that_nobody_reads_do_not_block_others(pair: tuple[Sit
         await asyncio.wait_for(reader.readexactly(2 << 20), WITHIN_S)
 
 
+@pytest.fixture
+def connection_limit(monkeypatch: pytest.MonkeyPatch) -> int:
+    monkeypatch.setattr(bootstrap, "MAX_TUNNEL_CONNECTIONS", 30)
+    return 30
+
+
+@pytest.mark.slow
+async def test_silent_strangers_get_a_limited_number_of_connections(
+    connection_limit: int, pair: tuple[Site, Site]
+) -> None:
+    a, b = pair
+    await b.serve(TCP.port, echo)
+    await deploy("shop", [TCP], [a, b], [b])
+    established = await open_echo(a)
+    address = (await b.tunnels.describe()).addresses[-1]
+
+    silent = [await a.connect(address.port, address.ip) for _ in range(2 * connection_limit)]
+
+    # The last one is refused. Without a limit, it would be the last to time out.
+    assert await asyncio.wait_for(silent[-1][0].read(), WITHIN_S) == b""
+    assert await is_echoed(established)
+    assert 0 < sum(not reader.at_eof() for reader, _ in silent) <= connection_limit
+
+
 @pytest.mark.slow
 async def test_traffic_continues_while_the_nodes_restart(sites: Sites) -> None:
     a, b = await sites.add("a"), await sites.add("b")

@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any
 
 from iarnet.models.tunnels import TunnelGateway
-from iarnet.traffic.gateway.envoy.config.bootstrap import INTERNAL_LISTENERS
+from iarnet.traffic.gateway.envoy.config.bootstrap import INTERNAL_LISTENERS, build_connection_limit
 from iarnet.traffic.gateway.envoy.config.tunnel_protocol import derive_key_label, encode_key_hash, gateway_domain
 from iarnet.traffic.gateway.envoy.process.paths import EnvoyPaths
 from iarnet.traffic.gateway.tunnels.identity import TunnelIdentity
@@ -53,6 +53,7 @@ def build_relay_bootstrap(paths: EnvoyPaths) -> Json:
         "admin": {"address": {"pipe": {"path": str(paths.admin), "mode": 0o600}}},
         "bootstrap_extensions": [INTERNAL_LISTENERS, *map(_extension, sockets)],
         "dynamic_resources": {"cds_config": clusters, "lds_config": listeners},
+        "layered_runtime": {"layers": [{"name": "limits", "static_layer": build_connection_limit(RELAY_LISTENER)}]},
     }
 
 

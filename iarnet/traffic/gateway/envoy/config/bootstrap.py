@@ -22,6 +22,10 @@ INTERNAL_LISTENERS = {
 }
 """The bootstrap extension that tunnels need."""
 
+TUNNEL_LISTENER = "@tunnel/inbound/tcp"
+MAX_TUNNEL_CONNECTIONS = 8192
+"""Open connections on the tunnel port, and on the relay port. Those that have not authenticated count too."""
+
 _FLUSH_MS = 200
 # Connecting to a stopped node's Unix socket fails immediately, so the back-off decides how soon Envoy finds a
 # restarted node.
@@ -77,6 +81,7 @@ def build_envoy_bootstrap(paths: EnvoyPaths, access_log: float) -> dict[str, Any
                     "static_layer": {
                         **access_log_runtime_value(access_log),
                         **_RELAXED_REGEX_LIMITS,
+                        **build_connection_limit(TUNNEL_LISTENER),
                     },
                 },
                 {"name": "admin", "admin_layer": {}},
@@ -86,6 +91,14 @@ def build_envoy_bootstrap(paths: EnvoyPaths, access_log: float) -> dict[str, Any
         "deferred_stat_options": {"enable_deferred_creation_stats": True},
         "cluster_manager": {"enable_deferred_cluster_creation": True},
     }
+
+
+def build_connection_limit(listener: str) -> dict[str, int]:
+    """Return the runtime value that limits a listener. Unlike a filter, it counts connections that send nothing.
+
+    See https://www.envoyproxy.io/docs/envoy/v1.40.0/configuration/listeners/runtime.
+    """
+    return {f"envoy.resource_limits.listener.{listener}.connection_limit": MAX_TUNNEL_CONNECTIONS}
 
 
 # App clusters and listeners carry their own stats matchers. Per-endpoint counters are not subject to matchers and

@@ -27,6 +27,7 @@ from envoy.extensions.transport_sockets.tls.v3.tls_pb2 import DownstreamTlsConte
 
 from iarnet.models.component import HealthCheck
 from iarnet.models.traffic import Endpoint, Service
+from iarnet.traffic.gateway.envoy.config.bootstrap import TUNNEL_LISTENER
 from iarnet.traffic.gateway.envoy.config.clusters import (
     CONNECT_TIMEOUT_S,
     IMMEDIATE_HEALTH,
@@ -53,7 +54,6 @@ from iarnet.traffic.gateway.envoy.config.tunnel_protocol import (
     READY_PATH,
     TLS_INSPECTOR,
     TLS_SOCKET,
-    TUNNEL_APP,
     TunnelGrant,
     build_filter_state,
     build_pinned_tls,
@@ -98,7 +98,7 @@ def build_tunnel_resources(
 
 def _build_listener(address: str, port: int, own_key_hash: str, grants: Iterable[TunnelGrant]) -> Any:
     return Listener(
-        name=f"{TUNNEL_APP}/{address}:{port}/tcp",
+        name=TUNNEL_LISTENER,
         metadata=_NO_STATS,
         address={"socket_address": {"address": address, "port_value": port, "ipv4_compat": address == "::"}},
         # A port that another gateway of this machine uses must be refused, not shared.
