@@ -2,7 +2,7 @@
 
 from temporalio import activity
 
-from activities.change_starter import check_automatic_change
+from activities.change_starter import require_current_data
 from activities.forced_kill import record_forced_kill
 from activities.heartbeat import auto_heartbeat
 from activities.instance_locks import InstanceLocks
@@ -60,7 +60,7 @@ class BackupActivities:
     async def begin_backup(self, begin: BeginBackupInput) -> BackupPlan:
         """Check a request, record its backup, and return its parts."""
         if begin.request.cause in ("schedule", "binding"):  # an outdated volume would displace good backups
-            await check_automatic_change(self._store, self._providers, begin.request.app, self._clock)
+            await require_current_data(self._store, self._providers, begin.request.app, self._clock)
         run_id = activity.info().workflow_run_id or ""
         backup = await build_backup(self._store, begin.request, run_id=run_id, actor=begin.actor, now=self._clock())
         instances = await load_data_instances(self._store, self._catalog, backup.app)

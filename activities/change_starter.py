@@ -190,13 +190,20 @@ async def check_automatic_change(
         Conflict: A restore has left incomplete data in a volume.
         ProviderError: A provider that may have newer instances does not respond.
     """
-    if not is_stop:
-        await require_confirmed_volumes(store, providers, app, clock)
-        for stopped in (each for each in await store.instances.list(app=app) if each.storage_stop):
-            message, hint = stopped.explain_storage_stop()
-            raise ConfirmationRequired(message, where=stopped.name, hint=hint)
+    if is_stop:
+        await require_known_instances(store, providers, app, clock)
+        return
+    for stopped in (each for each in await store.instances.list(app=app) if each.storage_stop):
+        message, hint = stopped.explain_storage_stop()
+        raise ConfirmationRequired(message, where=stopped.name, hint=hint)
+    await require_current_data(store, providers, app, clock)
+
+
+async def require_current_data(store: Store, providers: Providers, app: str, clock: Clock) -> None:
+    """Check that the recorded volumes hold all of an application's data. Raises as `check_automatic_change`."""
+    await require_confirmed_volumes(store, providers, app, clock)
     await require_known_instances(store, providers, app, clock)
-    if not is_stop and (error := await describe_incomplete(store, app)):
+    if error := await describe_incomplete(store, app):
         raise error
 
 

@@ -7,12 +7,15 @@ from typing import Any
 
 import pytest
 
+from iarnet.models.volume_helper import HELPER_IMAGE
+from tests.e2e.data.test_backups import list_backups, run_schedule
 from tests.support.node.busybox import application, worker
-from tests.support.node.cluster import ClusterNode, create_cluster, start_network
+from tests.support.node.cluster import ClusterNode, create_cluster, start_network, start_nodes
 from tests.support.node.harness import until
 from tests.support.node.repository import repository
 from tests.support.node.small_host import build_writer, create_small_host, quote_script
 from tests.support.node.tasks import MIB, describe_script, submit, wait_for_end
+from tests.support.providers.docker_engine import IMAGE
 
 pytestmark = [pytest.mark.e2e, pytest.mark.slow]
 
@@ -80,3 +83,23 @@ def test_borrowed_build_is_limited(nodes: Nodes, tmp_path: Path, name: str, step
     failed = borrower.cli("deploy", source.url, timeout_s=90)
     assert message in " ".join((failed.out + failed.err).split()), failed
     until(lambda: shutil.disk_usage(owner.data).free > 500 * MIB, "there is space for the next build", 30)
+
+
+def test_scheduled_backup_saves_a_stopped_instance_without_starting_it(tmp_path: Path, docker_url: str) -> None:
+    settings = {"IARNET_GATEWAY__ENABLED": "false", "IARNET_SYSTEM_RESERVE__STORAGE": "500Mi"}
+    options = {"resources": "{memory: 64Mi, storage: 8Mi}", "volumes": "{data: /data}"}
+    source = application(tmp_path / "filler", worker("writer", quote_script(build_writer("/data/junk")), **options))
+    with (
+        create_cluster(tmp_path) as cluster,
+        create_small_host(cluster, 1600 * MIB, (IMAGE, HELPER_IMAGE), **settings) as node,
+    ):
+        start_nodes(node)
+        node.ok("deploy", source.url)
+        node.ok("backups", "schedule", "filler", "--every", "744")
+        until(lambda: not node.list_containers("filler"), "the writer is stopped", 120)
+
+        assert run_schedule(node, "filler") == 0
+
+        assert list_backups(node, "filler")[0]["size_bytes"] > 8 * MIB
+        assert node.list_containers("filler") == []
+        assert "filling the disk" in node.ok("--json", "status", "filler").out

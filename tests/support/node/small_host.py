@@ -8,15 +8,18 @@ from pathlib import Path
 
 from iarnet.models.resources import GIB
 from tests.support.node.cluster import Cluster, ClusterNode
+from tests.support.providers.docker_engine import IMAGE
 from tools.cluster.hosts import run_program
 
 _CGROUPS = Path("/sys/fs/cgroup")
 
 
 @contextmanager
-def create_small_host(cluster: Cluster, disk_bytes: int, **settings: str) -> Iterator[ClusterNode]:
+def create_small_host(
+    cluster: Cluster, disk_bytes: int, images: tuple[str, ...] = (IMAGE,), /, **settings: str
+) -> Iterator[ClusterNode]:
     """Yield a node that has not started. Its `directory` is on the small disk."""
-    node = cluster.add_node_with_engine(**settings)
+    node = cluster.add_node_with_engine(None, images, **settings)
     engine, data = node.engine, node.engine.directory / "data"
     engine.kill()
     with (image := engine.directory / "disk").open("wb") as file:
